@@ -62,7 +62,9 @@ def connections_are_kept_renewed_and_closed():
             statuses = set(pool.map(lambda path: web.status(node, "GET", path), paths))
         tap.is_(statuses, {200}, "also six requests at once")
         tap.ok(
-            poll(lambda: len(now := connections(node, c.cluster_ports) - before) == 2 and now <= kept),
+            poll(
+                lambda: len(now := connections(node, c.cluster_ports) - before) == 2 and now <= kept
+            ),
             "over the first connection to each",
         )
         tap.is_(node.ctl("keys", "rotate", "--wait", WAIT)[0], 0, "the key is rotated")
@@ -180,7 +182,9 @@ def report_has_all_members_and_no_key_or_secret():
             tap.ok(poll(lambda: plant(gateway, c.node(0))), "the statistics have the keys")
             key = pathlib.Path(keyrings.path(0)).read_text().split()[-1]
             c.kill(3)
-            poll(lambda: re.search(rb"events:.*,died,.*,n3\r", c.node(0).once(b"stats history\r\n")))
+            poll(
+                lambda: re.search(rb"events:.*,died,.*,n3\r", c.node(0).once(b"stats history\r\n"))
+            )
             c.pause(2)
             for name, server, count in (("node", c.node(0), 2), ("gateway", gateway, 3)):
                 path = files.folder / name
@@ -199,6 +203,12 @@ def report_has_all_members_and_no_key_or_secret():
 
 
 program_exists()
-tap.run([connections_are_kept_renewed_and_closed, frozen_members_are_named_and_delay_no_other,
-         gateways_give_the_verdict_of_nodes_that_require_logins, clients_gain_no_right,
-         report_has_all_members_and_no_key_or_secret])
+tap.run(
+    [
+        connections_are_kept_renewed_and_closed,
+        frozen_members_are_named_and_delay_no_other,
+        gateways_give_the_verdict_of_nodes_that_require_logins,
+        clients_gain_no_right,
+        report_has_all_members_and_no_key_or_secret,
+    ]
+)

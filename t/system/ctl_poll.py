@@ -84,5 +84,28 @@ def more_members_than_threads_are_listed_in_order():
                 (0, [["n%d" % i, str(i)] for i in range(70)]), "each has its own value")
 
 
-tap.run([members_that_wait_for_each_other_all_answer,
+class Asking(Mocks):
+    """The first member answers "stats member" with an error."""
+
+    error = ""
+
+    def reply(self, index, line):
+        if line.startswith("stats member"):
+            return self.error + "\r\n"
+        return "STAT asks_members yes\r\n" + super().reply(index, line)
+
+
+def only_a_refusal_leads_to_the_client_port():
+    with Asking(2, 1) as cluster:
+        cluster.error = "SERVER_ERROR no answer in time"
+        tap.is_(cluster.ctl("sync-status"),
+                (1, "n1 cannot be queried: no answer in time\nnot in sync\n"), "a member fails")
+        cluster.error = "CLIENT_ERROR the node knows no tenants"
+        tap.is_(cluster.ctl("sync-status")[0], 0, "a member that refuses the server is asked")
+        cluster.barrier.abort()
+        tap.is_(cluster.ctl("sync-status"), (3, ""), "if that fails too, there is no verdict")
+
+
+tap.run([only_a_refusal_leads_to_the_client_port,
+         members_that_wait_for_each_other_all_answer,
          more_members_than_threads_are_listed_in_order])

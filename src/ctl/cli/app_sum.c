@@ -56,13 +56,14 @@ delay_weight(const struct app_sum_delay *d)
     return d->took_us * (d->was_paused || d->is_replica ? ROOT_WEIGHT : 1);
 }
 
-/* Returns false if the server does not report. */
+/* own: this program's connections to the server.  Returns false if the server does not report. */
 static bool
-server_add(struct app_sum *s, struct buf *delays, const char *server, struct slice rows)
+server_add(struct app_sum *s, struct buf *delays, const char *server, struct slice rows,
+           unsigned own)
 {
     struct listed_member entry;
 
-    s->connections += larger(stat_query_number(rows, "curr_connections"), 1) - 1;
+    s->connections += larger(stat_query_number(rows, "curr_connections"), own) - own;
     if (stat_rows_find(rows, "minute_count").len == 0) {
         return false;
     }
@@ -91,14 +92,14 @@ sum_make(const struct member_poll *poll, bool is_new, struct app_sum *ret)
     for (const struct member_reply *r = poll->reply; r && r < poll->reply + poll->count; r++) {
         ret->asked += !r->is_skipped;
         if (!r->is_skipped && !r->error) {
-            ret->answered += server_add(ret, &delays, r->name, stat_query_of(&r->first));
+            ret->answered +=
+                server_add(ret, &delays, r->name, stat_query_of(&r->first), r->is_direct);
         }
     }
     if (asks_gateway && ret->answered == 0 && !stat_query_ask(poll->link, "stats", &own, NULL) &&
         !app_sum_ask(poll->link, &own, NULL)) {
         ret->connections = 0;
-        ret->is_of_gateway =
-            server_add(ret, &delays, poll->link->address, stat_query_of(&own));
+        ret->is_of_gateway = server_add(ret, &delays, poll->link->address, stat_query_of(&own), 1);
     }
     ret->gateway_connections -= asks_gateway && !is_new && ret->gateway_connections > 0;
     ret->connections += ret->gateway_connections;

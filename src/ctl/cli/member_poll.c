@@ -60,11 +60,12 @@ server_read(const struct member_poll *p, struct member_reply *r, struct err_deta
     err_t e = text_client_text(p->link, &line, d);
 
     r->when = clock_now();
-    if (e || (line.len > 5 && memcmp(line.ptr, "STAT ", 5) == 0)) {
-        if (!e) {
-            text_client_unread(p->link, line);
-        }
-        return e ? e : stat_query_read(p->link, "stats member", &r->first, d);
+    if (e) {
+        return e;
+    }
+    if (line.len > 5 && memcmp(line.ptr, "STAT ", 5) == 0) {
+        text_client_unread(p->link, line);
+        return stat_query_read(p->link, "stats member", &r->first, d);
     }
     if (line.len <= word) {
         r->error = err_set(&r->why, ERR_UNKNOWN, "%s runs an older release", r->name);
@@ -111,6 +112,7 @@ reply_fetch(const struct member_poll *p, struct member_reply *r)
         r->error = text_client_open(&own, p->connector, r->client, p->timeout, &r->why);
     }
     r->error = r->error ? r->error : p->ask ? p->ask(p, l, r) : commands_ask(p, l, r);
+    r->is_direct = true;
     r->why = r->is_refused ? refusal : r->why;
     r->when = clock_now();
     text_client_close(&own);

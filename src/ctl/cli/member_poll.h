@@ -16,6 +16,7 @@ struct member_reply {
     char name[MEMBER_POLL_NAME_MAX], client[MEMBER_POLL_NAME_MAX]; /* the member's, with a NUL */
     bool is_self;             /* true for the server of the poll's link */
     bool is_skipped;          /* true if it was not asked */
+    bool is_direct;           /* true if it was asked on its client port */
     bool is_refused;          /* true if the server could not ask it, whatever its health */
     err_t error;              /* of connecting, or of ask() */
     struct err_detail why;    /* explains error */
@@ -32,7 +33,7 @@ struct member_poll {
     /* Talks to one member.  Runs in several threads at once, and may change only *r and *l. */
     err_t (*ask)(const struct member_poll *p, struct text_client *l, struct member_reply *r);
     const void *arg;
-    /* Without ask(): "stats" commands, whose replies `first` gets joined (encoding/stat_lists.h).
+    /* Without ask(): "stats" commands; `first` gets the joined replies (encoding/stat_lists.h).
      * The server asks the members if it can, and leaves out keys: node/stats/stats_member.c. */
     const char *commands;
     const char *(*choose)(const struct listed_member *m); /* if set, returns them per member */
