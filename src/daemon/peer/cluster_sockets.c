@@ -255,8 +255,11 @@ cluster_sockets_open(struct cluster_sockets *all, const struct settings *setting
         return err_set(d, ERR_RANGE, "port %u + %d is out of range; set cluster_port",
                        client_port, SETTINGS_CLUSTER_OFFSET);
     }
-    for (int i = 0; i < (wanted == 0 ? PLACES_PORT_TRIES : 1); i++) {
-        e = places_open_at(all, wanted, &why);
+    /* The kernel chooses a free client port without regard to the port above it. */
+    bool takes_any = wanted == 0 || (is_default && settings->net.port < 0);
+
+    for (int i = 0; i < (takes_any ? PLACES_PORT_TRIES : 1); i++) {
+        e = places_open_at(all, i == 0 ? wanted : 0, &why);
         if (e != ERR_INUSE) {
             break;
         }
