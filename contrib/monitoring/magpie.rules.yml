@@ -16,6 +16,16 @@ groups:
       - record: magpie:command_duration_seconds:p99_5m
         expr: histogram_quantile(0.99, rate(magpie_command_duration_seconds_bucket[5m]))
 
+      - alert: MagpieFinding
+        # Every finding of doc/findings.md that none of the alerts below covers.
+        expr: >
+          max by (cluster, namespace, job, service, app, name, level, subject, of)
+          (magpie_finding{level=~"critical|warning",alert=""})
+        for: 5m
+        labels: {severity: "{{ $labels.level }}"}
+        annotations:
+          summary: "{{ $labels.of }} of {{ $labels.job }} has the finding {{ $labels.name }}{{ with $labels.subject }} ({{ . }}){{ end }}"
+          description: "magpiectl status names its cause, and what to do."
       - alert: MagpieNodeDown
         # A target is a node if it had Magpie's metrics within a day, or has the label of the chart's
         # pods.  So is each target of a job named magpie..., unless that job has only other metrics.

@@ -1,12 +1,14 @@
 /*
  * tables.c - prints the pages of doc/ that are made from the .def tables.
  *
- * "tables commands|statistics|probes|settings" prints a Markdown page, "tables man"
+ * "tables commands|statistics|findings|probes|settings" prints a Markdown page, "tables man"
  * the options of magpied(1) for scdoc and "tables conf-man" the settings of magpie.conf(5),
  * "tables conf" a configuration file with all defaults.
  */
+#include "types/finding.h"
 #include "types/stat_table.h"
 
+#include <ctype.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -147,6 +149,60 @@ page_commands(void)
         cell_print(redis_rows[i].name, true);
         cell_print(redis_rows[i].help, false);
         putchar('\n');
+    }
+}
+
+/* Prints a text of findings.def with its placeholders in capitals. */
+static void
+finding_print(const char *text)
+{
+    while (*text != '\0') {
+        struct slice part = slice_of(text, *text == '{' ? strcspn(text, "}") + 1 : 1);
+
+        text += part.len;
+        if (part.len == 1 || slice_is(part, "{s}")) {
+            putchar(part.ptr[part.len / 2]);
+        } else if (slice_is(part, "{at}") || slice_is(part, "{nodes}")) {
+            fputs(part.ptr[1] == 'a' ? "NODE: " : "NODE", stdout);
+        } else if (!slice_is(part, "{on}") && !slice_is(part, "{~detail}")) {
+            for (size_t i = 1 + (part.ptr[1] == '~'); i + 1 < part.len; i++) {
+                putchar(toupper((unsigned char)part.ptr[i]));
+            }
+        }
+    }
+    fputs(" | ", stdout);
+}
+
+static void
+page_findings(void)
+{
+    static const char *const levels[FINDING_LEVELS] = {
+        "Critical\n\nClients are affected, or data is in danger.",
+        "Warning\n\nMost clients are served, but you have to act.",
+        "Busy\n\nSomething is under way. Stop no node meanwhile, except to finish an upgrade.",
+        "Note\n\nNothing fails. A healthy cluster may have notes.",
+    };
+
+    page_open("Findings", "For operators: all that `magpiectl status`, the dashboard and the metric "
+                          "`magpie_finding` [report](operations.md#health).");
+    printf("\nA finding appears once its condition has lasted for the time under *after*. Those "
+           "with † need a comparison of the nodes, so only `/metrics?findings=cluster` has them.\n");
+    for (const struct finding_row *f = finding_table; f < finding_table + FINDINGS; f++) {
+        if (f == finding_table || f->level != f[-1].level) {
+            printf("\n## %s\n", levels[f->level]);
+            table_open(f->level < FINDING_BUSY ? "name|cause|what to do|after|alert"
+                                               : "name|cause|what to do|alert");
+        }
+        printf("| `%s`%s | ", f->name, f->source == FINDING_MERGED ? " †" : "");
+        if (f->flags & FINDING_IS_TERSE) {
+            printf("%s: ", f->label);
+        }
+        finding_print(f->cause);
+        finding_print(f->remedy);
+        if (f->level < FINDING_BUSY) {
+            printf("%u s | ", f->seconds);
+        }
+        printf("%s |\n", *f->alert == '\0' && f->level < FINDING_BUSY ? "MagpieFinding" : f->alert);
     }
 }
 
@@ -483,7 +539,7 @@ main(int argc, char **argv)
         void (*print)(void);
     } page[] = {
         { "commands", page_commands }, { "statistics", page_statistics }, { "probes", page_probes },
-        { "settings", page_settings }, { "man", page_man },
+        { "settings", page_settings }, { "man", page_man },               { "findings", page_findings },
         { "conf", page_conf },         { "conf-man", page_conf_man },
     };
 
@@ -493,6 +549,7 @@ main(int argc, char **argv)
             return fflush(stdout) == 0 ? 0 : 1;
         }
     }
-    fprintf(stderr, "usage: tables commands|statistics|probes|settings|man|conf|conf-man\n");
+    fprintf(stderr,
+            "usage: tables commands|statistics|findings|probes|settings|man|conf|conf-man\n");
     return 2;
 }

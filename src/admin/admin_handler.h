@@ -10,6 +10,7 @@
 #include "encoding/stat_json.h"
 #include "encoding/stat_lists.h"
 #include "encoding/stat_rows.h"
+#include "findings/finding_list.h"
 #include "types/cluster.h"
 #include "types/limits.h"
 
@@ -118,6 +119,10 @@ void admin_poll_fini(struct admin_poll *p);
 /* Describes this process, also if it is no member. */
 struct listed_member admin_poll_self(const struct call *c, struct slice cluster);
 
+/* Gets the findings of the whole cluster. Returns false with an error response. The caller frees
+ * *ret in any case. */
+bool admin_findings_merge(struct call *c, struct finding_list *ret);
+
 /* True if name is valid for a JSON member. */
 bool admin_row_name_ok(struct slice name);
 bool admin_row_equals(struct slice rows, const char *name, const char *value);
@@ -147,6 +152,7 @@ void admin_ring(struct call *c);
 void admin_stats(struct call *c);
 void admin_prefixes(struct call *c);
 void admin_pools(struct call *c);
+void admin_findings(struct call *c);
 void admin_health(struct call *c);
 void admin_ready(struct call *c);
 void admin_live(struct call *c);

@@ -8,6 +8,7 @@
 #include "admin/admin_handler.h"
 #include "base/num.h"
 #include "encoding/prefix_report.h"
+#include "findings/finding_text.h"
 #include "types/stat_table.h"
 #include "types/sync_fault.h"
 
@@ -527,6 +528,57 @@ put_pools(struct prom *p, struct call *c, struct slice cluster)
     buf_free(&rows);
 }
 
+static void
+put_finding(struct prom *p, const struct finding *f, const char *self)
+{
+    const char *of = f->count > 0 ? f->nodes : self;
+    /* The other alerts do not see a gateway that is not scraped. */
+    const char *alert = f->is_of_gateway ? "" : finding_table[f->id].alert;
+
+    add_text(p, "magpie_finding{name=\"");
+    add_label_value(p, slice_of(f->name, strlen(f->name)));
+    p->failed |= !buf_printf(p->out, "\",level=\"%s\",subject=\"", finding_level_word(f->level));
+    add_label_value(p, slice_of(f->subject, strlen(f->subject)));
+    add_text(p, f->is_of_gateway ? "\",of=\"gateway " : "\",of=\"");
+    add_label_value(p, slice_of(of, strlen(of)));
+    p->failed |= !buf_printf(p->out, "\",alert=\"%s\"} 1\n", alert);
+}
+
+/* Exports this server's findings, or on request those of the cluster. */
+static void
+put_findings(struct prom *p, struct call *c)
+{
+    struct finding_list list = { .row = NULL };
+    struct admin_response ignored = { 0 };
+    struct call one = *c;
+    struct buf rows = { 0 };
+    char scope[8];
+    size_t len;
+    bool ok;
+
+    one.response = &ignored;
+    if (admin_query(&one, "findings", scope, sizeof scope, &len) == QUERY_FOUND &&
+        slice_is(slice_of(scope, len), "cluster")) {
+        ok = admin_findings_merge(&one, &list);
+    } else {
+        ok = admin_ask_rows(&one, "stats findings", &rows);
+    }
+    struct slice rest = slice_of_buf(&rows);
+
+    for (struct finding f; finding_text_read(&rest, &f);) {
+        finding_list_repeat(&list, &f);
+    }
+    list.is_partial |= !ok;
+    p->failed |= !finding_list_finish(&list);
+    family(p, "finding");
+    for (size_t i = 0; i < list.count; i++) {
+        put_finding(p, &list.row[i], c->admin->name);
+    }
+    finding_list_fini(&list);
+    buf_free(&rows);
+    buf_free(&ignored.body);
+}
+
 void
 admin_metrics(struct call *c)
 {
@@ -567,6 +619,7 @@ admin_metrics(struct call *c)
         }
         put_apps(&p, c, slice_of_buf(&cluster));
         put_prefixes(&p, c);
+        put_findings(&p, c);
         put_pools(&p, c, slice_of_buf(&cluster));
         if (p.open) {
             add_text(&p, "# EOF\n");

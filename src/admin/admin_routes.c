@@ -136,6 +136,12 @@ const struct admin_route admin_routes[] = {
       .help = "Returns the cluster's keys, memory and traffic by key prefix, estimated from "
               "samples. missing lists the nodes that the prefixes do not cover." },
     { .method = "GET",
+      .path = "/findings",
+      .for_tenants = true,
+      .run = admin_findings,
+      .answer = JSON_TYPE,
+      .help = "Returns the health of the cluster, and its findings with cause and remedy." },
+    { .method = "GET",
       .path = "/pools",
       .for_tenants = true,
       .run = admin_pools,
@@ -167,7 +173,9 @@ const struct admin_route admin_routes[] = {
       .for_tenants = true,
       .run = admin_metrics,
       .answer = "application/openmetrics-text",
-      .help = "Returns Prometheus metrics, as OpenMetrics if the client accepts it." },
+      .help = "Returns Prometheus metrics, as OpenMetrics if the client accepts it.",
+      .query = { { "findings", "cluster: exports the findings of /findings instead of this "
+                               "server's own." } } },
     { .method = "GET",
       .path = "/events",
       .for_tenants = true,

@@ -477,7 +477,6 @@ server_run(struct settings *settings)
         code = server_build(&srv);
     }
     if (code == 0) {
-        srv.setup.first_limit = settings->store.memory_limit;
         config_reload_warn(srv.reload, srv.node);
         code = server_drop_root(&srv);
     }

@@ -242,9 +242,8 @@ server_events_poll(void *arg)
     gateway_io_poll(srv->gateway);
     if (srv->workers != NULL) {
         renewal_poll(srv->renewal);
-        rights_log_review(&srv->rights, srv->node, clock_now());
+        rights_log_review(&srv->rights, srv->node);
         server_follow_settings(srv);
-        setup_warnings_review(&srv->setup, srv->node);
         worker_threads_wake(srv->workers, watches_take_ready(srv->node->watches));
     }
 }

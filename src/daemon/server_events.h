@@ -18,7 +18,6 @@
 #include "daemon/pause_watch.h"
 #include "daemon/peer/member_query.h"
 #include "daemon/persist/persist.h"
-#include "daemon/setup_warnings.h"
 #include "daemon/watchdog.h"
 #include "net/loop.h"
 
@@ -38,7 +37,6 @@ struct server {
     struct config_reload  *reload;
     struct renewal        *renewal;
     struct rights_log      rights;
-    struct setup_warnings  setup;
     struct member_query   *members;
     struct startup         startup;
     struct loop            loop;

@@ -136,3 +136,26 @@ member_list_sync_status(struct slice reply)
     }
     return skew.len > 0 && !slice_is(skew, "0") ? SLICE("no") : stat_rows_find(reply, "in_sync");
 }
+
+struct slice
+member_list_head(struct slice reply)
+{
+    struct slice rest = reply;
+    struct listed_member m;
+
+    return member_list_next(&rest, &m) ? slice_of(reply.ptr, (size_t)(m.rows.ptr - reply.ptr))
+                                       : reply;
+}
+
+unsigned
+member_list_release(struct slice version)
+{
+    const char *p = version.ptr;
+
+    if (version.len < 4) {
+        return 1;
+    }
+    return p[0] == '0' && p[1] == '.' && p[2] >= '1' && p[2] < '5' && p[3] == '.'
+               ? (unsigned)(p[2] - '0')
+               : MEMBER_LIST_FINDINGS;
+}

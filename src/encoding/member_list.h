@@ -45,3 +45,10 @@ bool member_list_is_witness(const struct listed_member *m);
 size_t member_list_count_holders(struct slice reply);
 /* Returns "all" if the cluster is in sync, else "no"; empty if the reply is not of a cluster. */
 struct slice member_list_sync_status(struct slice reply);
+/* Returns the rows before the first member. */
+struct slice member_list_head(struct slice reply);
+
+#define MEMBER_LIST_FINDINGS 5u /* the first release with "stats findings" */
+
+/* Returns N for version 0.N.x, from 1 for an unknown one up to MEMBER_LIST_FINDINGS. */
+unsigned member_list_release(struct slice version);

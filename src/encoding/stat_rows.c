@@ -1,17 +1,19 @@
 #include "encoding/stat_rows.h"
+#include "base/json.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 /* Returns the CR that ends the first line, or NULL. */
 static const char *
 line_end(struct slice text)
 {
-    for (size_t i = 0; i < text.len; i++) {
-        if (text.ptr[i] == '\r' && (i + 1 == text.len || text.ptr[i + 1] == '\n')) {
-            return text.ptr + i;
-        }
+    const char *end = text.ptr + text.len, *at = text.ptr;
+
+    while ((at = memchr(at, '\r', (size_t)(end - at))) != NULL && at + 1 < end && at[1] != '\n') {
+        at++;
     }
-    return NULL;
+    return at;
 }
 
 bool
@@ -59,4 +61,29 @@ stat_rows_find_of(struct slice rows, struct slice id, const char *name)
         }
     }
     return SLICE("");
+}
+
+bool
+stat_rows_says(struct slice rows, const char *name, const char *value)
+{
+    return slice_is(stat_rows_find(rows, name), value);
+}
+
+double
+stat_rows_real(struct slice value)
+{
+    char text[32] = "";
+    double real;
+
+    if (value.len < sizeof text && json_valid_number(value)) {
+        memcpy(text, value.ptr, value.len);
+    }
+    real = strtod(text, NULL);
+    return real > -STAT_ROWS_REAL_MAX && real < STAT_ROWS_REAL_MAX ? real : 0;
+}
+
+double
+stat_rows_number(struct slice rows, const char *name)
+{
+    return stat_rows_real(stat_rows_find(rows, name));
 }

@@ -13,3 +13,12 @@ bool stat_rows_next(struct slice *rest, struct slice *ret_name, struct slice *re
 struct slice stat_rows_find(struct slice rows, const char *name);
 /* The same for the row "<id>:<name>". */
 struct slice stat_rows_find_of(struct slice rows, struct slice id, const char *name);
+/* True if the row has this value. */
+bool stat_rows_says(struct slice rows, const char *name, const char *value);
+
+#define STAT_ROWS_REAL_MAX 1e15
+
+/* Parses a decimal number.  Returns 0 if it is none, or beyond that limit. */
+double stat_rows_real(struct slice value);
+/* The same for the value of a row. */
+double stat_rows_number(struct slice rows, const char *name);

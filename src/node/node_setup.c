@@ -19,6 +19,7 @@
 #include "node/session/request_limit.h"
 #include "node/stats/client_load.h"
 #include "node/stats/history.h"
+#include "node/stats/own_findings.h"
 #include "node/stats/prefix_traffic.h"
 #include "node/stats/slow_commands.h"
 #include "node/stats/stats.h"
@@ -213,8 +214,9 @@ node_init_usage(struct node *n)
     n->prefix_traffic = prefix_traffic_new(n->store, n->settings->admin.dump_enabled);
     n->slow_history = calloc(1, sizeof *n->slow_history);
     n->apps = app_stats_new();
+    n->findings = own_findings_new(n->settings);
     n->near = settings_is_gateway(n->settings) ? near_table_new() : NULL;
-    return n->apps && n->stats_survey && n->prefix_traffic && n->slow_history &&
+    return n->apps && n->findings && n->stats_survey && n->prefix_traffic && n->slow_history &&
            (n->near || !settings_is_gateway(n->settings));
 }
 
@@ -309,6 +311,7 @@ node_free(struct node *n)
     stats_survey_free(n->stats_survey);
     prefix_traffic_free(n->prefix_traffic);
     free(n->slow_history);
+    free(n->findings);
     free(n->apps);
     free(n->flash);
     free(atomic_load_explicit(&n->join, memory_order_relaxed));

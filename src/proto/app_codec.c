@@ -47,14 +47,16 @@ app_codec_write(const struct app_report *r, usec_t now, char out[APP_CODEC_MAX])
     for (unsigned i = 0; i < r->slow_count; i++) {
         p = put_slow(p, &r->slow[i], now);
     }
-    p = r->pool_count > 0 ? put(p, r->pool_count, 2) : p;
+    p = r->pool_count > 0 || r->findings.len > 0 ? put(p, r->pool_count, 2) : p;
     for (unsigned i = 0; i < r->pool_count; i++) {
         p = put(p, r->pool[i].name, 8);
         for (unsigned k = 0; k < APP_POOL_COUNTS; k++) {
             p = put(p, r->pool[i].count[k], 6);
         }
     }
-    return (size_t)(p - out);
+    p = r->findings.len > 0 ? put(p, r->findings.len, 2) : p;
+    memcpy(p, r->findings.rows, r->findings.len);
+    return (size_t)(p - out) + r->findings.len;
 }
 
 /* Reads a byte. Returns 0 if it is above max, which makes the input bad. */
@@ -96,6 +98,18 @@ get_pools(struct input *in, struct app_report *ret)
     }
 }
 
+/* A later release may send more than fits. */
+static void
+get_findings(struct input *in, struct app_findings *ret)
+{
+    size_t len = in->rest.len >= 2 ? (size_t)get(in, 2) : 0;
+
+    ret->len = (uint16_t)(len < sizeof ret->rows ? len : sizeof ret->rows);
+    for (unsigned i = 0; i < ret->len; i++) {
+        ret->rows[i] = (char)get(in, 1);
+    }
+}
+
 bool
 app_codec_read(struct slice body, usec_t now, struct app_report *ret)
 {
@@ -126,5 +140,6 @@ app_codec_read(struct slice body, usec_t now, struct app_report *ret)
         get_slow(&in, now, &ret->slow[i]);
     }
     get_pools(&in, ret);
+    get_findings(&in, &ret->findings);
     return !in.bad;
 }

@@ -12,6 +12,8 @@
  *
  *   pools     hash of the name u64 . near hits u48 . near misses u48 . refusals u48
  *
+ * Findings may follow that, as length u16 . text. Releases up to 0.4.0 ignore them.
+ *
  * Times are microseconds; ages need no common clock. Further bytes are ignored.
  *
  * No allocation. Tested in t/unit/node/core/app_stats.c and t/fuzz/gateway.c.

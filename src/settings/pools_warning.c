@@ -12,7 +12,7 @@ pool_has_tenant(const struct pools *p, unsigned id)
 }
 
 bool
-pools_warning_of(const struct pools *p, unsigned id, struct err_detail *ret)
+pools_warning_of(const struct pools *p, unsigned id, unsigned *ret_outer)
 {
     for (const struct pool_prefix *at = p->prefix; at < p->prefix + p->prefix_count; at++) {
         if (at->pool != id || pool_has_tenant(p, id)) {
@@ -22,10 +22,7 @@ pools_warning_of(const struct pools *p, unsigned id, struct err_detail *ret)
         unsigned outer = shorter.len > 0 ? pools_id_of(p, shorter) : POOLS_DEFAULT;
 
         if (pool_has_tenant(p, outer)) {
-            (void)err_set(ret, ERR_INVALID,
-                          "pool %s takes keys away from the tenants of pool %s; if they need those "
-                          "keys, repeat users= and readers=",
-                          p->pool[id].name, p->pool[outer].name);
+            *ret_outer = outer;
             return true;
         }
     }

@@ -4,8 +4,7 @@
  * Tested in t/system/setup_warnings.py.
  */
 #pragma once
-#include "base/err.h"
 #include "types/pools.h"
 
-/* True if the pool with this id names no login, but lies inside one that does. Describes that. */
-bool pools_warning_of(const struct pools *p, unsigned id, struct err_detail *ret);
+/* True if the pool with this id names no login, but lies inside one that does. Gets its id. */
+bool pools_warning_of(const struct pools *p, unsigned id, unsigned *ret_outer);

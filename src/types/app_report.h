@@ -72,6 +72,12 @@ struct app_pool {
     uint64_t count[APP_POOL_COUNTS];
 };
 
+/* The rows of a gateway's own findings, as in "stats findings". */
+struct app_findings {
+    uint16_t len;
+    char rows[3070];
+};
+
 struct app_report {
     struct app_counts counts; /* since the last report to any node, as the slow commands */
     struct app_clients clients;
@@ -79,4 +85,5 @@ struct app_report {
     struct app_delay delay[APP_REPORT_DELAYS];
     struct app_slow slow[APP_REPORT_SLOW];
     struct app_pool pool[POOLS_IDS]; /* like counts */
+    struct app_findings findings;
 };

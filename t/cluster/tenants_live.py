@@ -189,7 +189,7 @@ def gateway_fails_closed():
             tap.ok(said.count(b"access denied until") == 1 and said.endswith(b"OK\r\nEND\r\n"),
                    "a login cannot flush, may repair the gateway, and misses", said)
             c.restart(0)
-            tap.ok(gateway.logs('no pool names the tenant "shop"'), "the log")
+            tap.ok(gateway.logs("no pool names the tenant shop"), "the log")
             tap.is_(gateway.once(b"get a\r\nflush_all\r\n").count(b"no pool names"), 2, "the error")
             tap.is_([User(gateway).http("GET", path)[0] for path in ("/get/a", "/metrics")],
                     [503, 200], "HTTP")

@@ -152,9 +152,9 @@ def sees_a_death(page, cluster):
     """Of another node than the page's."""
     name = NAMES[2]
     cluster.kill(2)
-    tap.ok(shows(page, name + " is dead since", "#verdict"), "the first line names the dead node",
+    tap.ok(shows(page, "Dead: %s for" % name, "#verdict"), "the first line names the dead node",
            page.value(VERDICT))
-    tap.ok(shows(page, "Start it again", "#verdict"), "and what to do")
+    tap.ok(shows(page, "Start it or forget it", "#verdict"), "and what to do")
     tap.ok(shows(page, "last seen", "#members"), "its figures are marked as old")
     tap.ok(shows(page, name + " is dead", "#events"), "it is among the events")
 
@@ -196,7 +196,7 @@ def lists_gateways(page):
             tap.ok(shows(page, "3 of 3", "#ring"), "does not count it as a node")
             tap.ok(shows(page, "web-1", "#gateways"), "and lists it too")
             cluster.kill(2)
-            tap.ok(shows(page, "dead", "#verdict"), "it sees a death", page.value(VERDICT))
+            tap.ok(shows(page, "Dead", "#verdict"), "it sees a death", page.value(VERDICT))
 
 
 def names_a_paused_node(page):
@@ -269,7 +269,7 @@ def shows_flash(page):
                 "Latency", "Hits/s by tier", "Flash traffic", "Flash latency"))
         tap.ok(wait_until(is_measured, browser.PATIENCE), "hits, traffic and latencies are shown")
         flashing.fail_writes(node, conn)
-        tap.ok(shows(page, "Flash is failing", "#first"), "a failing device is the first line",
+        tap.ok(shows(page, "The flash device is failing", "#first"), "a failing device is the first line",
                page.value(VERDICT))
         tap.ok(shows(page, "failing flash device", "#events"), "and an event")
         page.go("about:blank")
@@ -279,7 +279,7 @@ def shows_a_full_node_alone(page, node):
     """The node was filled before the page opened, and has been idle since."""
     wait_until(lambda: ",evicting," in str(ask(node, "GET", "/stats?of=history")[2]))
     open_page(page, "http://127.0.0.1:%d/" % port_of(node))
-    tap.ok(shows(page, "Memory is full.", "#verdict"), "full memory is the first line",
+    tap.ok(shows(page, "Memory is full", "#verdict"), "full memory is the first line",
            page.value(VERDICT))
     tap.ok(shows(page, "is full and evicts", "#events"), "and an event")
     tap.ok(shows(page, "new items safe for", '[aria-label="Evictions/s"]'), "the promise is shown")
@@ -379,8 +379,8 @@ def says_no_majority(page):
                          " === 3"), "the voters are marked")
         cluster.pause(1)
         cluster.pause(2)
-        tap.ok(shows(page, "No majority here: this node reaches too few of the voters "
-                     "(node-2, node-3, node-10). It refuses quorum keys", "#first"),
+        tap.ok(shows(page, "No majority here: quorum keys are refused", "#first") and
+               shows(page, "missing voters (node-2, node-3)", "#first"),
                "the first line names them", page.value(VERDICT))
         tap.ok(shows(page, "node-10 refuses quorum keys", "#events"), "it is an event")
         cluster.kill(1)
@@ -407,147 +407,6 @@ def wants_a_token(page):
             page.call("Input.insertText", text=token)
             page.press("Enter", 13, "\r")
         tap.ok(shows(page, "All is well", "#verdict"), "the right one lets in", page.value(VERDICT))
-
-
-# -- the first line ------------------------------------------------------------------------------
-
-# A node with flash, and therefore with full memory: its state, and what limits it.
-FLASH = ("nodes[1].isFull = true; nodes[1].lists.flash = { now: { flash: true, state: '%s', "
-         "limited_by: %s, bytes: 1, limit_bytes: 4 } }")
-SETTINGS = "Object.assign(nodes[1].lists.cluster.now, { settings: '%s', %s })"
-# What is changed in a cluster that is well, and the level and the key of what is then told first.
-FINDINGS = [
-    ("", "good", "good"),
-    ("nodes[1].lists.cluster.now.unprotected = true", "warn", "unprotected"),
-    ("view.cluster.problem = 'the gateway reaches no node'", "bad", "gateway"),
-    ("nodes[1].member.state = 'dead'", "warn", "dead"),
-    ("nodes[1].member.state = nodes[2].member.state = 'dead'", "bad", "dead"),
-    ("nodes[1].member.state = 'dead'; view.cluster.replicas = 1", "bad", "dead"),
-    ("nodes[1].member.state = 'dead'; nodes[1].member.place = null", "warn", "replaced"),
-    ("nodes[1].member.state = 'left'", "warn", "stopped"),
-    ("nodes[1].member.state = 'left'; nodes[1].member.place = null", "good", "good"),
-    ("nodes[1].member.state = 'suspect'", "busy", "suspect"),
-    ("view.cluster = { cluster: false, ready: false }", "busy", "starting"),
-    ("nodes[1].error = 'no answer'", "warn", "silent"),
-    ("nodes[1].lists.cluster.now.ready = false", "busy", "copying"),
-    ("nodes[1].member.place = 'leaving'; view.ring.changing = true", "busy", "leaving"),
-    ("view.ring.changing = true", "busy", "changing"),
-    ("nodes[1].lists.cluster.now.ring_digest = 'b'", "bad", "digest"),
-    ("nodes[1].lists.cluster.now.keys_behind = 1", "warn", "keys"),
-    ("nodes[1].lists.cluster.now.clock_skew = -60", "bad", "clocks"),
-    ("view.rates.unanswered = 3", "bad", "unanswered"),
-    ("view.rates.rejected = 3", "bad", "connections"),
-    ("view.rates.refused = 3", "bad", "memory"),
-    ("nodes[1].isFull = true", "note", "full"),
-    ("nodes[1].isFull = true; nodes[1].lastMinute = { evictions: 1, idle: 540 }", "note", "full"),
-    ("nodes[1].isFull = true; nodes[1].lastMinute = { evictions: 1, idle: 20 }", "warn", "full"),
-    ("nodes[1].member.magpie_version = '9.9'", "note", "versions"),
-    ("view.cluster.majority = false", "warn", "minority"),
-    ("view.cluster = { majority: false, quorum: 'refused', orphaned: 0.1 }", "bad", "minority"),
-    ("view.cluster.orphaned = 0.1; nodes[1].member.state = 'dead'", "bad", "orphaned"),
-    ("nodes[1].lists.cluster.now.quorum = 'refused'", "bad", "quorum"),
-    ("nodes[1].lists.cluster.now.quorum = 'waiting'", "good", "good"),
-    ("nodes[1].rates.rejected = 1", "bad", "connections"),
-    ("nodes[1].lists.general.now.accepting_conns = 0", "bad", "connections"),
-    ("nodes[1].lists.persist.now.state = 'failed'", "warn", "disk 1"),
-    ("nodes[1].lists.persist.now.state = 'readonly'", "bad", "disk 1"),
-    (FLASH % ("ok", "null"), "good", "good"),
-    (FLASH % ("slow", "'device'"), "warn", "flash slow"),
-    (FLASH % ("failing", "null"), "warn", "flash failing"),
-    (FLASH % ("failing", "null") + "; nodes[1].error = 'no answer'", "warn", "silent"),
-    (FLASH % ("ok", "'file'"), "note", "flash file"),
-    (FLASH % ("ok", "'write_rate'"), "note", "flash write_rate"),
-    (FLASH % ("ok", "'memory'") + "; nodes[1].lastMinute = { evictions: 1, idle: 20 }",
-     "warn", "flash memory"),
-    ("nodes[0].lists.cluster.now[1] = { link: 'breaker' }", "bad", "links"),
-    ("nodes[0].lists.cluster.now[1] = { link: 'down' }", "bad", "links"),
-    ("nodes[0].lists.cluster.now[1] = { link: 'ok', lacks_writes: true }", "bad", "links"),
-    ("nodes[0].lists.cluster.now[1] = { link: 'relayed' }", "warn", "links"),
-    ("nodes[1].member.unreachable = true", "bad", "unreachable"),
-    ("nodes[1].member.slow = true", "bad", "slow 1"),
-    ("nodes[1].member.slow = 'demoted'", "warn", "slow 1"),
-    ("view.cluster.in_sync = false", "busy", "sync"),
-    (SETTINGS % ("stable", "settings_change: null, 1: { asks: null }"), "good", "good"),
-    (SETTINGS % ("moving", "settings_change: 'changing'"), "busy", "settings"),
-    (SETTINGS % ("waiting", "settings_change: 'changing'"), "warn", "settings"),
-    (SETTINGS % ("older_node", "settings_change: 'stay'"), "note", "settings"),
-    ("view.cluster.surviving_hits = 0.8", "warn", "fragile"),
-    ("view.cluster.surviving_hits = 0.8; view.cluster.replicas = 1", "good", "good"),
-    ("view.cluster.surviving_hits = 0.8; view.cluster.in_sync = false", "busy", "sync"),
-    ("view.cluster.surviving_hits = 0.95", "good", "good"),
-    ("view.cluster.surviving_hits = null", "good", "good"),
-]
-
-# A full node; its largest prefix with its hit ratio; the hit ratio now and with more memory.
-FULL = "nodes[1].isFull = true; nodes[1].lastMinute = { evictions: 1, idle: 540 }; "
-IMAGES = ("view.usage = { missing: [], prefixes: [{ prefix: 'img:', memory_share: 0.9, "
-          "hit_ratio: %s, reads_per_second: 9 }] }; ")
-SIZING = ("view.sizing = { cluster_hit_ratio: 0.84, cluster_hit_ratio_double: %s, "
-          "cluster_hit_ratio_quadruple: %s }")
-
-# The same as FINDINGS, and what the first finding then says of copies, memory or flash.
-OLDER = "delete nodes[1].member.partial_copies; nodes[1].lists.general.now.evictions = %d"
-DELAYS = ("nodes[0].lists.apps = { now: { delay_0: { name: 'a', cause: 'node', longest_us: 5e5 }, "
-          "delay_1: { name: 'b', cause: '%s', longest_us: %d } } }")
-COPIES = [
-    (DELAYS % ("node", 450000), "Commands for a took up to 500 ms in the last minute."),
-    (DELAYS % ("replica", 450000), "Commands for b took up to 450 ms"),
-    (DELAYS % ("pause", 110000), "Commands for a"),
-    (DELAYS % ("gateway", 600000), "Commands through gateway b"),
-    ("", "3 nodes, each key on 2."),
-    ("Object.assign(nodes[1].member, { slow: 'demoted', round_trip: 0.18 })",
-     "n1 is demoted for being slow, round trip 180 ms."),
-    ("nodes[1].member.partial_copies = true", "3 nodes, hot keys on 2."),
-    (SETTINGS % ("stable", "0: { asks: 'replicas=3' }, 2: { asks: 'replicas=3' }"),
-     "n0, n2 ask for a value that is not in force: replicas=3."),
-    (SETTINGS % ("stable", "2: { unsaved: 'replicas=3' }"), "restart of n2 would undo replicas=3."),
-    (SETTINGS % ("stable", "settings_advice: 'run this'"), "Advice: run this"),
-    (OLDER % 0, "3 nodes, each key on 2."),
-    (OLDER % 1, "3 nodes, keys on up to 2."),
-    ("nodes[1].member.state = 'dead'", "copies of its keys."),
-    ("nodes[1].member.state = 'dead'; nodes[0].member.partial_copies = true",
-     "copies of its hot keys."),
-    (FULL, "too low, raise memory_limit."),
-    (FULL + IMAGES % 0.06, "“img:” take 90 % of the memory and hit 6 %. Cache fewer of them."),
-    (FULL + IMAGES % 0.8, "and hit 80 %. This is normal"),
-    (FULL + IMAGES % 0.06 + "view.usage.missing = [{}]", "evicted. This is normal"),
-    (FULL + SIZING % (0.91, 0.95), "Twice the memory: 91 % instead of 84 % hits. Raise"),
-    (FULL + SIZING % (0.85, 0.95), "Four times the memory: 95 % instead of 84 % hits."),
-    (FULL + SIZING % (0.84, 0.85), "More memory would not raise the hit ratio of 84 %."),
-    (FULL + SIZING % ("null", "null"), "too low, raise memory_limit."),
-    (FLASH % ("ok", "'file'"), "too low, enlarge flash_path."),
-    (FLASH % ("ok", "'file'") + "; view.cluster.surviving_hits = 0.8", "Enlarge flash_path or add"),
-    (FLASH % ("ok", "'memory'"), "not flash, limits the values on n1: flash is 25.0 % full."),
-]
-
-EXAMINE = """(async () => {
-    const { Doctor } = await import("/page/diagnose.js");
-    const node = (id) => ({ id: `${id}`, client: `h:${id}`, name: `n${id}`, error: null, rates: {},
-        member: { state: "alive", place: "up", since: 5, partial_copies: false },
-        lists: { cluster: { now: { ready: true, ring_digest: "a" } }, persist: { now: {} },
-            general: { now: { accepting_conns: 1 } } } });
-    const nodes = [node(0), node(1), node(2)];
-    const view = { at: 0, nodes, cluster: { replicas: 2 }, ring: { changing: false }, rates: {} };
-    %s;
-    const doctor = new Doctor();
-    doctor.examine(view, 0);
-    const [first] = doctor.examine(view, 60000);
-    return [first.level, first.key, first.what, first.todo];
-})()"""
-
-
-def knows_what_is_wrong(page):
-    """The finding that comes first, for each thing that may be wrong."""
-    for change, level, key in FINDINGS:
-        tap.is_(page.value(EXAMINE % change)[:2], [level, key], change or "nothing is wrong")
-    for change, words in COPIES:
-        told = " ".join(page.value(EXAMINE % change)[2:])
-        tap.ok(words in told, "%s: %s" % (change or "the data fits", words), told)
-    evicts = ("Object.assign(nodes[1], { isFull: true, rates: { evictions: 1, idle: 540, "
-              "limit: 64 } }); nodes[1].lists.slabs = { now: { total_malloced: %d } }")
-    for taken, cause in ((64, "Memory is full"), (2, "max_items is reached")):
-        tap.is_(page.value(EXAMINE % (evicts % taken))[2],
-                cause + " on n1. Items last used 9 min ago are evicted.", cause)
 
 
 # -- the history ---------------------------------------------------------------------------------
@@ -618,7 +477,7 @@ def in_a_browser():
         layout = page.value(PANELS)
         for function, *args in (
                 (updates, cluster), (finds_keys, cluster), (stays_in_place, layout), (can_be_read,),
-                (can_be_used_by_keys,), (knows_what_is_wrong,), (adds_histories_up,),
+                (can_be_used_by_keys,), (adds_histories_up,),
                 (sees_a_death, cluster), (stays_in_place, layout), (remembers_a_death, address)):
             tap.guarded(function, page, *args)
         tap.is_(page.problems, [], "the page has complained of nothing")

@@ -61,15 +61,16 @@ def text_of(path):
 
 USED = set(re.findall(r"\bmagpie_\w+", text_of(RULES) + text_of(grafana.FILE)))
 USED.remove("magpie_app_delay_seconds")  # it depends on the load of this machine
+USED.remove("magpie_finding")  # the side effects of a condition would be extrapolated too
 
 
-def scrape(node):
+def scrape(node, also=None):
     """What a node tells: {a sample's name with its labels: its value}.  All commands count as fast,
     because their time depends on the load of this machine."""
     text = ask(node, "GET", "/metrics")[2].decode()
     rows = dict(line.rsplit(" ", 1) for line in text.splitlines() if not line.startswith("#"))
     return {"up": 1, **{name: float(rows[re.sub(r'le="[^"]*"', 'le="+Inf"', name)])
-                        for name in rows if name.partition("{")[0] in USED}}
+                        for name in rows if name.partition("{")[0] in (*USED, also)}}
 
 
 def link_faults(samples):
@@ -406,7 +407,17 @@ def invalid_file():
         before = scrape(s)
         with open(conf.name, "w", encoding="utf-8") as file:
             file.write("wrong\n")
-        return [(before, scrape_when(s, "magpie_files_not_loaded"))]
+        scrape_when(s, "magpie_files_not_loaded")
+        return [(before, scrape(s, "magpie_finding"))]  # that finding has its own alert
+
+
+def errors():
+    """All commands fail."""
+    with Server(HTTP) as s, s.conn() as c:
+        before = scrape(s)
+        for _ in range(50):
+            c.ask(b"wrong\r\n")
+        return [(before, scrape(s, "magpie_finding"))]
 
 
 def start_gateway(seeds):
@@ -471,6 +482,7 @@ CONDITIONS = [
     ("flash fails", lambda: flash(fails=True), "FlashDegraded"),
     ("a certificate ends", certificate, "CertificateEnds"),
     ("a file is invalid", invalid_file, "FileNotLoaded"),
+    ("a finding has no alert of its own", errors, "Finding"),
     ("a primary hangs", forwarding, "ForwardingFails AppsUnanswered"),
     ("new items are evicted", evicts_early, "EvictsEarly"),
     ("old items are evicted", evicts_late, ""),
@@ -657,6 +669,9 @@ def main():
             for reason, condition, names in CONDITIONS]
     tap.is_(set(re.findall(r"- alert: (\w+)", text_of(RULES))),
             set().union(*(wanted for _, _, wanted in rows)), "each alert is tried")
+    tap.is_(set(re.findall(r"- alert: (\w+)", text_of(RULES))),
+            set(re.findall(r"Magpie[A-Z]\w+", text_of(TOP + "/src/types/findings.def"))),
+            "each alert belongs to a finding")
     BUSY.extend(busy())
     for row in rows:
         tap.guarded(alerts_fit, *row)

@@ -1,10 +1,9 @@
 // main.js - looks at the cluster once a second and shows what it sees.
 
-import { hasToken, keepToken, TokenWanted } from "./api.js";
+import { ask, hasToken, keepToken, TokenWanted } from "./api.js";
 import { appFigures } from "./apps.js";
 import { Charts } from "./charts.js";
 import { nodeColor } from "./colors.js";
-import { Doctor, isFull } from "./diagnose.js";
 import { byId, say } from "./dom.js";
 import { Events } from "./events.js";
 import { clock, printable } from "./format.js";
@@ -12,17 +11,16 @@ import { Gateways } from "./gateways.js";
 import { answerKeys } from "./key.js";
 import { Lists } from "./lists.js";
 import { Members } from "./members.js";
-import { ratesOf, sum } from "./rates.js";
+import { isFull, ratesOf } from "./rates.js";
 import { Ring } from "./ring.js";
 import { Sampler } from "./sample.js";
 import { Pools } from "./pools.js";
 import { Usage } from "./usage.js";
-import { tell } from "./verdict.js";
+import { findingsOf, tell } from "./verdict.js";
 
 const PACE = 1000; // ms
 
 const sampler = new Sampler();
-const doctor = new Doctor();
 const charts = new Charts(byId("charts"));
 const members = new Members(byId("members"));
 const ring = new Ring(byId("ring"));
@@ -48,10 +46,7 @@ function complete(view) {
     if (view.gateway) {
         view.gateway.rates = { connections: view.gateway.lists.general?.now.curr_connections };
     }
-    view.rates = {
-        refused: sum(view.nodes.map((node) => node.rates.refused)),
-        ...appFigures(view),
-    };
+    view.rates = appFigures(view);
     return view;
 }
 
@@ -63,7 +58,7 @@ function show(view) {
     say(byId("seen"), source + clock(new Date(view.at)));
     document.body.classList.toggle("alone", view.nodes.length === 1);
     say(byId("nodes-title"), view.nodes.length === 1 ? "Node" : "Nodes");
-    tell(doctor.examine(view, view.at));
+    tell(findingsOf(view));
     charts.show(view);
     members.show(view);
     ring.show(view);
@@ -118,7 +113,8 @@ function wantToken() {
 
 async function look() {
     try {
-        last = complete(await sampler.look());
+        const [verdict, view] = await Promise.all([ask("findings"), sampler.look()]);
+        last = complete({ ...view, verdict });
     } catch (error) {
         if (error instanceof TokenWanted) {
             await wantToken();

@@ -1,6 +1,5 @@
 // members.js - the table of nodes: what gossip says of each, and what it says itself.
 
-import { linkFaults } from "./diagnose.js";
 import { byId, say } from "./dom.js";
 import { flashOf } from "./flash.js";
 import { bytes, count, many, nameOf, NOTHING, percent, printable, roughly, usec } from "./format.js";
@@ -91,8 +90,8 @@ function copies({ member, lists, error, rates }) {
 }
 
 // Links that are up are not worth a row each.
-function linksNote(nodes) {
-    const faults = nodes.flatMap((from) => linkFaults(from, nodes));
+function linksNote({ findings }) {
+    const faults = findings.filter(({ name }) => name.startsWith("link_")).map((one) => one.cause);
     const more = faults.length > 3 ? ` and ${faults.length - 3} more` : "";
     return faults.slice(0, 3).join("; ") + more;
 }
@@ -136,9 +135,9 @@ export class Members {
         this.#table = new Table(place, "Nodes", COLUMNS, "None.");
     }
 
-    show({ nodes, cluster, superseded }) {
+    show({ nodes, cluster, superseded, verdict }) {
         this.#table.show(nodes, (node) => node.id);
-        say(byId("links"), linksNote(nodes));
+        say(byId("links"), linksNote(verdict));
         say(byId("superseded"), supersededNote(superseded));
         say(byId("survival"), survivalText({ cluster }));
     }

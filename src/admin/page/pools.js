@@ -11,7 +11,7 @@ const figure = (name, format, member) => ({
     cell: (row) => ({ text: format(row[member]), title: String(row[member]) }),
 });
 const ifAny = (format) => (value) => (value > 0 ? format(value) : NOTHING);
-export const roomOf = (pool) => pool.bytes + pool.flash_bytes;
+const roomOf = (pool) => pool.bytes + pool.flash_bytes;
 
 function note({ missing, nodes, pools }) {
     if (missing.length > 0) {

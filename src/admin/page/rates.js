@@ -134,3 +134,19 @@ function quantile(totals, share) {
     }
     return low;
 }
+
+// -- memory -------------------------------------------------------------------------------------
+
+const FULL = 0.95; // of the memory limit
+const NEARLY = 0.8; // the same, for a node that has just evicted
+
+// True if a node evicts, or has no room left.
+export function isFull({ error, rates, lastMinute, lists }) {
+    const used = Object.values(lists.slabs?.now ?? {}).reduce(
+        (total, one) => total + (one?.chunk_size ? one.used_chunks * one.chunk_size : 0),
+        lists.general?.now.hash_bytes ?? 0,
+    );
+    const share = lastMinute?.evictions > 0 ? NEARLY : FULL;
+    const isUsedUp = rates.limit > 0 && used >= share * rates.limit; // a witness has no limit
+    return !error && (rates.evictions > 0 || rates.refused > 0 || isUsedUp);
+}

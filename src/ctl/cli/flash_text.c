@@ -3,15 +3,6 @@
 
 #define MIB (1024.0 * 1024.0)
 
-static const struct {
-    const char *cause; /* "limited_by" in "stats flash" */
-    const char *text;
-} limits[] = {
-    { "file", "flash is full; to keep more values, enlarge flash_path" },
-    { "memory", "memory, not flash, limits the values; raise memory_limit" },
-    { "write_rate", "flash_write_rate keeps values off flash; raise it if the device allows" },
-};
-
 static double
 number(struct slice rows, const char *name)
 {
@@ -22,24 +13,6 @@ static double
 percent(double part, double whole)
 {
     return whole > 0 && part < whole ? 100 * part / whole : whole > 0 ? 100 : 0;
-}
-
-static void
-advice_print(FILE *out, struct slice flash)
-{
-    struct slice state = stat_rows_find(flash, "state");
-    struct slice cause = stat_rows_find(flash, "limited_by");
-
-    for (size_t i = 0; i < sizeof limits / sizeof *limits; i++) {
-        if (slice_is(cause, limits[i].cause)) {
-            fprintf(out, "evictions    %s\n", limits[i].text);
-        }
-    }
-    if (slice_is(state, "slow")) {
-        fputs("warning      the flash device is slow, which costs misses; check its load\n", out);
-    } else if (slice_is(state, "failing")) {
-        fputs("warning      the flash device is failing, which costs misses; see the log\n", out);
-    }
 }
 
 void
@@ -57,5 +30,4 @@ flash_text_print(FILE *out, struct slice general, struct slice flash, struct sli
                 number(latency, "flash_p99_us") / 1000);
     }
     fputc('\n', out);
-    advice_print(out, flash);
 }

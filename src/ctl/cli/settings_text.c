@@ -2,10 +2,10 @@
 #include "encoding/member_list.h"
 #include "encoding/stat_json.h"
 #include "encoding/stat_rows.h"
+#include "findings/cluster_rules.h"
+#include "findings/finding_text.h"
 
 #include <stdio.h>
-
-#define NAMES_MAX 3u /* in one line */
 
 static bool
 is_said(struct slice value)
@@ -13,40 +13,13 @@ is_said(struct slice value)
     return value.len > 0 && !slice_is(value, "-");
 }
 
-/* Prints the names of the members that have the same value in that row, and returns their number.
- * Does nothing unless `first` is the first of them. */
-static unsigned
-names_print(struct slice cluster, const struct listed_member *first, const char *row,
-            const char *label)
-{
-    struct slice value = member_list_value(first, row);
-    struct listed_member m;
-    unsigned count = 0;
-
-    while (is_said(value) && member_list_next(&cluster, &m)) {
-        if (!slice_eq(member_list_value(&m, row), value)) {
-            continue;
-        }
-        if (count == 0 && !slice_eq(m.id, first->id)) {
-            return 0;
-        }
-        if (count++ < NAMES_MAX) {
-            printf("%s%.*s", count > 1 ? ", " : label, (int)m.name.len, m.name.ptr);
-        }
-    }
-    if (count > NAMES_MAX) {
-        printf(" and %u more", count - NAMES_MAX);
-    }
-    return count;
-}
-
 void
-settings_text_print_change(struct slice cluster, const char *label)
+settings_text_print_change(struct slice cluster)
 {
     struct slice text = stat_rows_find(cluster, "settings_change");
 
     if (is_said(text)) {
-        printf("%s%.*s\n", label, (int)text.len, text.ptr);
+        printf("%.*s\n", (int)text.len, text.ptr);
     }
 }
 
@@ -64,38 +37,16 @@ settings_text_find_asking(struct slice cluster)
 }
 
 void
-settings_text_print(struct slice cluster, const char *label)
+settings_text_print(struct slice cluster)
 {
-    struct listed_member m;
-    struct slice text;
+    struct finding_list l = { .row = NULL };
+    char text[FINDING_TEXT_MAX];
 
-    settings_text_print_change(cluster, label);
-    for (struct slice rest = cluster; member_list_next(&rest, &m);) {
-        unsigned count = names_print(cluster, &m, "asks", label);
-
-        text = member_list_value(&m, "asks");
-        if (count > 0) {
-            printf(" %s for a value that is not in force: %.*s\n", count > 1 ? "ask" : "asks",
-                   (int)text.len, text.ptr);
-        }
+    cluster_rules_apply_settings(&l, cluster);
+    for (size_t i = 0; i < l.count; i++) {
+        puts(finding_text_line(&l.row[i], text));
     }
-    for (struct slice rest = cluster; member_list_next(&rest, &m);) {
-        text = member_list_value(&m, "unsaved");
-        if (names_print(cluster, &m, "unsaved", label) > 0) {
-            printf(": a restart would undo %.*s; put it in the configuration\n", (int)text.len,
-                   text.ptr);
-        }
-    }
-}
-
-void
-settings_text_print_advice(struct slice cluster)
-{
-    struct slice advice = stat_rows_find(cluster, "settings_advice");
-
-    if (is_said(advice)) {
-        printf("advice       %.*s\n", (int)advice.len, advice.ptr);
-    }
+    finding_list_fini(&l);
 }
 
 void

@@ -8,13 +8,11 @@
 #include "base/slice.h"
 
 /* Prints a line for a change, for the nodes that ask for other values, and for those that a restart
- * would take back. Each begins with the label. */
-void settings_text_print(struct slice cluster, const char *label);
+ * would take back. */
+void settings_text_print(struct slice cluster);
 /* Prints only the line for a change. */
-void settings_text_print_change(struct slice cluster, const char *label);
+void settings_text_print_change(struct slice cluster);
 /* Returns the name of the first node that asks for another value; empty if there is none. */
 struct slice settings_text_find_asking(struct slice cluster);
-/* Prints the server's advice as a line of "status", if it has any. */
-void settings_text_print_advice(struct slice cluster);
 /* Adds all that as the member "cluster_settings". */
 void settings_text_say(struct json *j, struct slice cluster);

@@ -1,5 +1,6 @@
 #define _GNU_SOURCE /* strverscmp() */
 #include "ctl/cli/text_table.h"
+#include "encoding/duration.h"
 #include "ctl/cli/stat_query.h"
 #include "encoding/stat_json.h"
 #include <libsmartcols/libsmartcols.h>
@@ -100,22 +101,6 @@ bytes_show(double n, char out[SHOWN_MAX])
     snprintf(out, SHOWN_MAX, i > 0 ? "%.1f %s" : "%.0f %s", n, unit[i]);
 }
 
-void
-text_table_seconds(double n, char *out, size_t size)
-{
-    unsigned long long s = n > 0 && n < 1e15 ? (unsigned long long)n : 0;
-
-    if (s < 60) {
-        snprintf(out, size, "%llu s", s);
-    } else if (s < 3600) {
-        snprintf(out, size, "%llu m %02llu s", s / 60, s % 60);
-    } else if (s < 86400) {
-        snprintf(out, size, "%llu h %02llu m", s / 3600, s / 60 % 60);
-    } else {
-        snprintf(out, size, "%llu d %02llu h", s / 86400, s / 3600 % 24);
-    }
-}
-
 /* Formats a cell. The result may point to cell or out. */
 static const char *
 cell_show(enum text_table_kind kind, const char *cell, char out[SHOWN_MAX])
@@ -142,7 +127,7 @@ cell_show(enum text_table_kind kind, const char *cell, char out[SHOWN_MAX])
         snprintf(out, SHOWN_MAX, "%.*s", width, "####################");
         break;
     case TEXT_TABLE_SECONDS:
-        text_table_seconds(n, out, SHOWN_MAX);
+        (void)duration_of_seconds(n, out);
         break;
     case TEXT_TABLE_TEXT:
     case TEXT_TABLE_STATE:

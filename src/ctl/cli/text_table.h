@@ -60,5 +60,3 @@ MUST_CHECK err_t text_table_print(const struct text_table *t, struct buf *ret,
                                   struct err_detail *d);
 /* An array of objects; cells that are empty or "-" are null. */
 void text_table_json(struct json *j, const char *name, const struct text_table *t);
-/* Writes a duration as a column of TEXT_TABLE_SECONDS shows it: "3 h 05 m". */
-void text_table_seconds(double n, char *out, size_t size);

@@ -1,5 +1,5 @@
 /*
- * voters_text.h - describes a cluster's witnesses, and a zone that its majority depends on.
+ * voters_text.h - describes a cluster's witnesses.
  *
  * Tested in t/scenarios/sites.py.
  */

@@ -9,6 +9,7 @@
 #include "ctl/cli/state_text.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
+#include "findings/cluster_rules.h"
 #include "encoding/base64.h"
 #include "encoding/member_list.h"
 #include "types/cluster.h"
@@ -289,45 +290,19 @@ voters_print(struct slice cluster)
     putchar('\n');
 }
 
-const char *
-cmd_cluster_trouble(struct slice cluster)
-{
-    struct slice keys = stat_rows_find(cluster, "quorum");
-    bool is_minority = slice_is(stat_rows_find(cluster, "majority"), "no");
-
-    if (slice_is(keys, "waiting")) {
-        return "quorum keys wait until all nodes use this epoch";
-    }
-    if (!slice_is(keys, "refused")) {
-        return is_minority ? "no majority here: no node joins or is replaced" : NULL;
-    }
-    if (is_minority) {
-        return "no majority here: quorum keys are refused";
-    }
-    if (2 * stat_query_number(cluster, "alive") <= stat_query_number(cluster, "replicas")) {
-        return "all quorum keys are refused: too few nodes are alive";
-    }
-    if (!slice_is(stat_rows_find(cluster, "orphaned"), "0.0000")) {
-        return "some quorum keys are refused: only dead nodes have them";
-    }
-    return slice_is(stat_rows_find(cluster, "epoch_pending"), "yes")
-               ? "some quorum keys are refused until all nodes use this epoch"
-               : "some quorum keys are refused: too few of their replicas are alive";
-}
-
 /* Prints the epoch, the voters and any trouble with quorum keys. 0.1.0 reports none of these. */
 static void
 epoch_print(struct slice cluster)
 {
-    const char *trouble = cmd_cluster_trouble(cluster);
+    enum finding_id trouble = cluster_rules_quorum(cluster);
 
     if (stat_query_number(cluster, "generation") > 0) {
         voters_print(cluster);
     } else if (stat_rows_find(cluster, "quorum").len > 0) {
         puts("no epoch until all members can vote");
     }
-    if (trouble) {
-        puts(trouble);
+    if (trouble != FINDINGS) {
+        puts(finding_table[trouble].cause);
     }
 }
 

@@ -328,7 +328,7 @@ cmd_config_live_diff(struct subcommand_call *c, enum subcommand_exit *ret, struc
         printf("no differences: %zu %s\n", asked, asked == 1 ? "node" : "nodes");
     }
     if (!e && (c->given & SUBCOMMAND_JSON) == 0) {
-        settings_text_print(stat_query_of(&m.state), "");
+        settings_text_print(stat_query_of(&m.state));
     }
     members_free(&m);
     return e;
@@ -489,7 +489,7 @@ adoption_print(const struct members *m, const bool wanted[SETTINGS], bool spread
         return;
     }
     if (spreads) {
-        settings_text_print(rows, "");
+        settings_text_print(rows);
     }
     if (!spreads && slice_is(stat_rows_find(rows, "gateway"), "yes")) {
         puts("a gateway has the value of its cluster; change that with --all");

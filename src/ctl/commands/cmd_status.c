@@ -9,18 +9,18 @@
 #include "ctl/cli/prefix_poll.h"
 #include "ctl/cli/release_text.h"
 #include "ctl/cli/settings_text.h"
-#include "ctl/cli/setup_check.h"
 #include "ctl/cli/sizing_text.h"
-#include "ctl/cli/slow_text.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/state_text.h"
 #include "ctl/cli/stat_sample.h"
-#include "ctl/cli/text_table.h"
+#include "ctl/cli/verdict_poll.h"
 #include "ctl/cli/voters_text.h"
 #include "ctl/commands/commands.h"
 #include "types/sync_fault.h"
+#include "encoding/duration.h"
 #include "encoding/member_list.h"
 #include "encoding/stat_json.h"
+#include "findings/finding_text.h"
 #include <stdio.h>
 
 #define MIB (1024.0 * 1024.0)
@@ -77,9 +77,6 @@ status_print_gateway(struct slice cluster)
     printf("gateway      %llu commands forwarded, %llu failed%s\n",
            (unsigned long long)stat_query_number(cluster, "forwarded"), (unsigned long long)failed,
            is_ready || problem.len > 0 ? "" : "; it reaches no node");
-    if (problem.len > 0) {
-        printf("warning      %.*s\n", (int)problem.len, problem.ptr);
-    }
 }
 
 static void
@@ -128,25 +125,6 @@ dead_next(struct slice *rest, bool superseded, struct listed_member *ret, uint64
     return false;
 }
 
-static void
-status_print_dead(struct slice rows)
-{
-    bool is_minority = slice_is(stat_rows_find(rows, "majority"), "no");
-    struct listed_member dead;
-    uint64_t since;
-    char text[32];
-
-    while (dead_next(&rows, false, &dead, &since)) {
-        const char *advice = is_minority ? "check the network first" : "start it or forget it";
-
-        if (slice_is(member_list_value(&dead, "unreachable"), "yes")) {
-            advice = "most nodes cannot use its data links, check TCP on its cluster port";
-        }
-        text_table_seconds((double)since, text, sizeof text);
-        printf("dead         %.*s for %s; %s\n", (int)dead.name.len, dead.name.ptr, text, advice);
-    }
-}
-
 /* Prints one line, because a cluster that scales automatically can have hundreds. */
 static void
 status_print_superseded(struct slice rows)
@@ -155,7 +133,7 @@ status_print_superseded(struct slice rows)
     struct listed_member dead;
     uint64_t since, least = UINT64_MAX;
     size_t count = 0;
-    char text[32];
+    char text[DURATION_MAX];
 
     for (; dead_next(&rows, true, &dead, &since); count++) {
         last = since <= least ? dead.name : last;
@@ -164,30 +142,12 @@ status_print_superseded(struct slice rows)
     if (count == 0) {
         return;
     }
-    text_table_seconds((double)least, text, sizeof text);
+    (void)duration_of_seconds((double)least, text);
     printf("superseded   %.*s, dead for %s", (int)last.len, last.ptr, text);
     if (count > 1) {
         printf(", and %zu more", count - 1);
     }
     puts("; nothing to do");
-}
-
-static void
-status_print_trouble(struct slice rows)
-{
-    const char *trouble = cmd_cluster_trouble(rows);
-    struct listed_member m;
-    size_t suspects = 0;
-
-    while (member_list_next(&rows, &m)) {
-        suspects += slice_is(m.state, "suspect");
-    }
-    if (trouble) {
-        printf("warning      %s\n", trouble);
-    }
-    if (suspects > 0) {
-        printf("suspected    %zu of the nodes counted as alive\n", suspects);
-    }
 }
 
 static void
@@ -209,7 +169,7 @@ status_say_dead(struct output *s, struct slice rows, bool superseded)
     json_put_int(&s->json, superseded ? "superseded" : "dead", count);
 }
 
-/* Prints a fault between two members, if it is one. s: the JSON output, or NULL for text. */
+/* Writes a fault between two members, if it is one. */
 static void
 fault_put(struct output *s, struct slice rows, struct slice id, enum sync_fault fault,
           struct slice peer_id)
@@ -222,11 +182,6 @@ fault_put(struct output *s, struct slice rows, struct slice id, enum sync_fault 
     }
     name = member_list_name(rows, id, SLICE("this gateway")); /* all others are members */
     peer = member_list_name(rows, peer_id, peer_id);
-    if (!s) {
-        printf("warning      %.*s %s %.*s\n", (int)name.len, name.ptr, sync_fault_phrase(fault),
-               (int)peer.len, peer.ptr);
-        return;
-    }
     json_open(&s->json, NULL, '{');
     json_put_string(&s->json, "name", name);
     json_put_text(&s->json, "fault", word);
@@ -234,7 +189,7 @@ fault_put(struct output *s, struct slice rows, struct slice id, enum sync_fault 
     json_close(&s->json, '}');
 }
 
-/* Prints all faults of the node's own links, and the worst one of each other member. */
+/* Writes all faults of the node's own links, and the worst one of each other member. */
 static void
 status_put_faults(struct output *s, struct slice rows)
 {
@@ -251,19 +206,6 @@ status_put_faults(struct output *s, struct slice rows)
         }
         fault_put(s, rows, m.id, sync_fault_parse(member_list_value(&m, "sync")),
                   member_list_value(&m, "sync_peer"));
-    }
-}
-
-static void
-status_print_slow(struct slice rows)
-{
-    struct listed_member m;
-    char text[SLOW_TEXT_MAX];
-
-    while (member_list_next(&rows, &m)) {
-        if (member_list_is_slow(&m)) {
-            printf("warning      %.*s %s\n", (int)m.name.len, m.name.ptr, slow_text_of(&m, text));
-        }
     }
 }
 
@@ -322,9 +264,6 @@ status_print_cluster(struct slice rows, const struct prefix_poll_keys *count)
     enum copies_text_keys keys = copies_text_parse(stat_rows_find(rows, "partial_copies"));
     char copies[COPIES_TEXT_MAX], text[PREFIX_POLL_TEXT_MAX];
 
-    if (slice_is(stat_rows_find(rows, "unprotected"), "yes")) {
-        puts("warning      the cluster port bypasses logins and TLS; require cluster_keys");
-    }
     if (slice_is(phase, "joining")) { /* the node may know only itself */
         printf("cluster      %.*s: not joined yet\n", (int)name.len, name.ptr);
         status_print_state(rows, phase);
@@ -341,17 +280,11 @@ status_print_cluster(struct slice rows, const struct prefix_poll_keys *count)
     printf("keys         %s\n", prefix_poll_keys_text(count, text));
     status_print_survival(rows);
     release_text_print(rows);
-    settings_text_print(rows, "settings     ");
-    settings_text_print_advice(rows);
     if (stat_query_number(rows, "gateways") > 0) {
         printf("gateways     %llu connected\n",
                (unsigned long long)stat_query_number(rows, "gateways"));
     }
     voters_text_print(rows);
-    status_print_trouble(rows);
-    status_put_faults(NULL, rows);
-    status_print_slow(rows);
-    status_print_dead(rows);
     status_print_superseded(rows);
 }
 
@@ -380,27 +313,14 @@ status_ask_recovery(struct text_client *l, struct buf *ret, struct err_detail *d
     return e;
 }
 
-static void
-status_print_recovery(struct slice rows)
-{
-    uint64_t bytes = stat_query_number(rows, "recovery_bytes");
-
-    if (bytes > 0) {
-        printf("recovery     %llu %% of %.0f MiB read; reads miss and writes fail meanwhile\n",
-               (unsigned long long)stat_query_number(rows, "recovery_progress"),
-               (double)bytes / MIB);
-    } else if (rows.len > 0) {
-        printf("recovery     scanning %s; reads miss and writes fail meanwhile\n",
-               slice_is(stat_rows_find(rows, "persist"), "no") ? "flash" : "the log");
-    }
-}
-
 /* The answers of a node. */
 struct status {
     struct buf rows, self, cluster, recovery, compression, sizing;
     struct buf flash, latency; /* empty without flash */
     struct prefix_poll_keys keys; /* of a cluster */
     struct app_sum apps;
+    bool is_magpie; /* else it has no findings */
+    struct finding_list findings;
 };
 
 /* text may be NULL. */
@@ -470,12 +390,21 @@ status_say_cluster(struct output *s, struct slice cluster, const struct prefix_p
     json_close(&s->json, ']');
 }
 
-/* j: an open array, or NULL for text. */
+/* A delay has the first line of all, and the other findings have the last ones. */
 static void
-status_put_findings(struct member_poll *poll, const struct status *st, struct json *j)
+status_print_findings(const struct status *st, bool is_top)
 {
-    if (st->self.len > 0 && st->recovery.len == 0) { /* a Magpie that serves */
-        setup_check_run(poll, j);
+    char text[FINDING_TEXT_MAX];
+
+    if (!is_top && st->is_magpie) {
+        status_print_line("health", finding_text_health(&st->findings));
+    }
+    for (size_t i = 0; i < st->findings.count; i++) {
+        const struct finding *f = &st->findings.row[i];
+
+        if ((f->id == FINDING_delayed) == is_top) {
+            status_print_line(f->label, finding_text_line(f, text));
+        }
     }
 }
 
@@ -516,9 +445,11 @@ status_say(struct member_poll *poll, const struct status *st, struct err_detail 
     if (st->cluster.len > 0) {
         status_say_cluster(&s, stat_query_of(&st->cluster), &st->keys);
     }
-    json_open(&s.json, "findings", '[');
-    status_put_findings(poll, st, &s.json);
-    json_close(&s.json, ']');
+    if (st->is_magpie) {
+        finding_text_json(&st->findings, &s.json);
+    } else {
+        json_put_raw(&s.json, "findings", SLICE("[]"));
+    }
     return output_end(&s, d);
 }
 
@@ -544,10 +475,15 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     if (!e && st.cluster.len > 0) {
         st.keys = prefix_poll_count(c, stat_query_of(&st.cluster));
     }
+    st.is_magpie = st.self.len > 0 || st.cluster.len > 0 || st.recovery.len > 0;
+    if (!e && st.is_magpie) {
+        e = verdict_poll_run(&poll, stat_rows_find(stat_query_of(&st.self), "magpie_version"),
+                             &st.findings, d);
+    }
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         e = status_say(&poll, &st, d);
     } else if (!e) {
-        status_print_line("warning", app_sum_delay_text(&st.apps, text));
+        status_print_findings(&st, true);
         status_print_server(c->link.address, stat_query_of(&st.rows), stat_query_of(&st.self));
         status_print(stat_query_of(&st.rows), stat_query_of(&st.self), stat_query_of(&st.cluster));
         if (st.cluster.len > 0) {
@@ -560,12 +496,12 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
             flash_text_print(stdout, stat_query_of(&st.rows), stat_query_of(&st.flash),
                              stat_query_of(&st.latency));
         }
-        status_print_recovery(stat_query_of(&st.recovery));
         if (st.cluster.len > 0) {
             status_print_cluster(stat_query_of(&st.cluster), &st.keys);
         }
-        status_put_findings(&poll, &st, NULL);
+        status_print_findings(&st, false);
     }
+    finding_list_fini(&st.findings);
     buf_free(&st.rows);
     buf_free(&st.self);
     buf_free(&st.cluster);

@@ -17,6 +17,7 @@
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
+#include "encoding/duration.h"
 #include "types/sync_fault.h"
 #include <stdio.h>
 #include <time.h>
@@ -219,11 +220,11 @@ static bool
 member_report_replaced(struct round *r, const struct member_reply *m)
 {
     uint64_t seconds = 0;
-    char since[24];
+    char since[DURATION_MAX];
 
     r->replaced++;
     (void)num_parse_u64(member_list_value(&m->member, "since"), &seconds); /* 0 if invalid */
-    text_table_seconds((double)seconds, since, sizeof since);
+    (void)duration_of_seconds((double)seconds, since);
     return buf_printf(&r->report,
                       "STAT %s %s is dead for %s and not in the ring; start it or forget it\r\n",
                       m->name, m->client, since);
@@ -464,7 +465,7 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
         e = round_say(&r, all, d);
     } else if (!e && all) {
         round_print_in_sync(&r);
-        settings_text_print_change(r.poll.cluster, "");
+        settings_text_print_change(r.poll.cluster);
         round_warn(&r, NULL);
     } else if (!e) {
         struct slice rest = stat_query_of(&r.report), name, client, problem;
@@ -472,7 +473,7 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
         while (report_next(&rest, &name, &client, &problem)) {
             printf("%.*s %.*s\n", (int)name.len, name.ptr, (int)problem.len, problem.ptr);
         }
-        settings_text_print_change(r.poll.cluster, "");
+        settings_text_print_change(r.poll.cluster);
         puts("not in sync");
     }
     *ret = all ? SUBCOMMAND_OK : SUBCOMMAND_NO;

@@ -37,8 +37,6 @@ err_t cmd_gateways_run(struct subcommand_call *c, enum subcommand_exit *ret, str
 
 /* Reads the rows of "stats cluster". Leaves *ret empty if the server is not in a cluster. */
 MUST_CHECK err_t cmd_cluster_rows(struct text_client *l, struct buf *ret, struct err_detail *d);
-/* Returns a sentence if those rows report no majority, or trouble with quorum keys; else NULL. */
-const char *cmd_cluster_trouble(struct slice cluster);
 /* Reads the rows of "stats node". Leaves *ret empty if the server has none. */
 MUST_CHECK err_t cmd_cluster_self(struct text_client *l, struct buf *ret, struct err_detail *d);
 /* Returns the error for a server that is not in a cluster. */

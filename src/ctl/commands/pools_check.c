@@ -1,6 +1,7 @@
 #define _GNU_SOURCE /* memmem() */
 #include "ctl/commands/pools_check.h"
 #include "base/lines.h"
+#include "findings/finding_text.h"
 #include "settings/pools_file.h"
 #include "settings/pools_warning.h"
 
@@ -86,11 +87,18 @@ pools_check_run(struct pools_check *c, const struct settings *s)
         sizes_check(c, p, s);
     }
     for (unsigned id = 0; p != NULL && f.errors == 0 && id < p->id_count; id++) {
-        struct err_detail why;
+        struct finding_list l = { .row = NULL };
+        char text[FINDING_TEXT_MAX];
+        unsigned outer;
 
-        if (pools_warning_of(p, id, &why)) {
-            text_table_add(c->warnings, slice_of(why.text, strlen(why.text)));
+        if (pools_warning_of(p, id, &outer)) {
+            finding_list_add(&l, FINDING_pool_without_tenants, 0, "%s\t%s", p->pool[id].name,
+                             p->pool[outer].name);
         }
+        if (l.count > 0) {
+            text_table_add(c->warnings, slice_of(text, strlen(finding_text_line(l.row, text))));
+        }
+        finding_list_fini(&l);
     }
     c->wrong->failed |= p == NULL;
     pools_free(p);

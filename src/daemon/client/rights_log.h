@@ -1,5 +1,5 @@
 /*
- * rights_log.h - logs the refusals of tenants, and warns where pools do not protect the keys.
+ * rights_log.h - logs the refusals of tenants, and warns when a tenant gets all rights.
  *
  * Tested in t/cluster/rights.py.
  */
@@ -10,11 +10,9 @@
 /* What the last review has seen. Starts zeroed. */
 struct rights_log {
     const struct pools *pools;
-    bool is_open, is_unnamed, has_older;
-    usec_t older_at; /* when to look for older releases again */
 };
 
-/* Logs and clears the worker's refusals, within the limit. The worker's thread. */
+/* Logs the worker's refusals within the limit, and passes them on. The worker's thread. */
 void rights_log_refusals(struct log_limit *limit, struct worker *w);
 /* Warns of what has changed since the last call. Main thread. */
-void rights_log_review(struct rights_log *l, const struct node *n, usec_t time);
+void rights_log_review(struct rights_log *l, const struct node *n);

@@ -29,6 +29,7 @@
 #include "node/session/session.h"
 #include "node/session/worker_turn.h"
 #include "node/stats/slow_commands.h"
+#include "node/stats/own_findings.h"
 #include "node/stats/watch.h"
 #include "node/wal/wal_buffer.h"
 #include "store/store.h"
@@ -63,6 +64,7 @@ struct thread {
     pthread_t              id;
     bool                   started;
     usec_t                 clock_next; /* when the time of day is checked again */
+    usec_t                 review_next; /* of the findings; no reason to wake up */
     bool                   draining; /* answering the last requests of clients */
     bool                   parting;  /* ... and of other nodes */
     int64_t                verbosity; /* last value set in the log */
@@ -320,6 +322,21 @@ thread_rest_with_waits(struct thread *t, usec_t took)
     w->is_plain_turn = !settings_has_cluster(w->node->settings); /* w->peers may come later */
 }
 
+static void
+finding_log(const char *text)
+{
+    log_line(LOG_LEVEL_WARNING, "warning: %s", text);
+}
+
+static __attribute__((cold, noinline)) void
+thread_review(struct thread *t)
+{
+    t->review_next = t->loop.now + OWN_FINDINGS_EVERY;
+    if (t->worker->index == 0) {
+        own_findings_review(t->worker, finding_log);
+    }
+}
+
 /* Runs after all replies of a loop iteration are sent. */
 static void
 thread_rest(void *arg, usec_t took)
@@ -338,6 +355,9 @@ thread_rest(void *arg, usec_t took)
     }
     latency_turn(t->worker, took);
     PROBE(turn, t->worker->index, took);
+    if (t->loop.now >= t->review_next) {
+        thread_review(t);
+    }
 }
 
 static void
@@ -376,9 +396,12 @@ thread_main(void *arg)
 static void
 thread_on_settings(struct ev_loop *ev, struct ev_async *w, int events)
 {
+    struct thread *t = w->data;
+
     (void)ev;
     (void)events;
-    client_sweep_follow_settings(w->data);
+    client_sweep_follow_settings(&t->clients);
+    t->review_next = 0;
 }
 
 static void
@@ -440,7 +463,7 @@ thread_init(struct thread *t, struct worker_threads *all, struct uring *ring)
     ev_timer_init(&t->deadline, thread_on_deadline, WORKER_THREADS_GRACE_SECONDS, 0.);
     t->deadline.data = t;
     ev_async_init(&t->settings, thread_on_settings);
-    t->settings.data = &t->clients;
+    t->settings.data = t;
     ev_async_start(t->loop.ev, &t->settings);
     ev_async_init(&t->beat, thread_on_beat);
     t->beat.data = t;

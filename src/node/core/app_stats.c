@@ -22,6 +22,7 @@ struct app_stats {
     struct app_counts past[STEPS];
     unsigned oldest; /* index in past */
     struct app_clients clients;
+    struct app_findings findings;
     struct app_delay delay[APP_STATS_DELAYS];
     struct app_slow slow[APP_STATS_SLOW];
 };
@@ -257,6 +258,14 @@ app_stats_set_clients(struct app_stats *a, const struct app_clients *clients)
     spin_unlock(&a->lock);
 }
 
+void
+app_stats_set_findings(struct app_stats *a, const struct app_findings *findings)
+{
+    spin_lock(&a->lock);
+    a->findings = *findings;
+    spin_unlock(&a->lock);
+}
+
 /* Takes the slowest command that no node has got yet. Returns false if there is none. */
 static bool
 slow_take_locked(struct app_stats *a, struct app_slow *ret)
@@ -286,6 +295,7 @@ app_stats_make_report(struct app_stats *a, const char *self, usec_t now, struct 
     memcpy(ret->delay, delay, sizeof ret->delay);
     spin_lock(&a->lock);
     ret->clients = a->clients;
+    ret->findings = a->findings;
     spin_unlock(&a->lock);
 }
 

@@ -3,7 +3,7 @@
  *
  * A command counts at the node or gateway that its client is connected to. A gateway passes each
  * count and slow command on to one node, with whichever ping is next. So the counters of all nodes
- * add up, and none falls when a gateway vanishes. Delays and clients go to all nodes.
+ * add up, and none falls when a gateway vanishes. The rest goes to all nodes.
  *
  * The lists keep the longest entries of the last minute.
  *
@@ -26,8 +26,9 @@ struct app_stats *app_stats_new(void);
 void app_stats_add_delay(struct app_stats *a, const struct app_delay *delay);
 /* May drop a command below APP_STATS_DELAY_MIN if another thread has the lock. */
 void app_stats_add_slow(struct app_stats *a, const struct app_slow *slow);
-/* Sets the clients that a gateway reports. */
+/* Set the clients and the findings that a gateway reports. */
 void app_stats_set_clients(struct app_stats *a, const struct app_clients *clients);
+void app_stats_set_findings(struct app_stats *a, const struct app_findings *findings);
 
 /* Gets the counts since the start, with those that gateways have reported. */
 void app_stats_total(const struct node *n, struct app_counts *ret);
@@ -43,7 +44,7 @@ unsigned app_stats_delays(struct app_stats *a, const char *self, usec_t now,
 /* Copies the slow commands, in no order. Returns their number. */
 unsigned app_stats_slow(struct app_stats *a, struct app_slow ret[APP_STATS_SLOW]);
 
-/* Makes a gateway's report with its clients and delays. */
+/* Makes a gateway's report with its clients, delays and findings. */
 void app_stats_make_report(struct app_stats *a, const char *self, usec_t now,
                            struct app_report *ret);
 /* Sets its counts, pools and slow commands to those that no report has had. One thread only. */

@@ -22,6 +22,7 @@ struct gateway_row {
     bool reports_apps;    /* false for an older release */
     bool is_unrestricted; /* tenant_is_bypassed() there */
     struct app_clients clients;
+    struct app_findings findings;
 };
 
 struct gateway_table;

@@ -133,6 +133,7 @@ struct node {
     struct app_stats     *apps;       /* node/core/app_stats.h: "stats apps" */
     struct watches       *watches;    /* node/stats/watch.h: "watch" */
     struct history       *history;    /* node/stats/history.h: "stats history" */
+    struct own_findings  *findings;   /* node/stats/own_findings.h: "stats findings" */
     struct hit_meter     *hit_meter;  /* node/core/hit_meter.h */
     struct process_info   facts;
     struct worker        *workers[NODE_WORKERS_MAX];

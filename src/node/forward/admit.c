@@ -124,7 +124,7 @@ admit_waits_for_reports(struct client *client, const struct command *c)
         return admit_waits_for_totals(client);
     }
     if (!w->view || !w->view->is_gateway ||
-        (!slice_is(list, "cluster") && !slice_is(list, "metrics")) ||
+        (!slice_is(list, "cluster") && !slice_is(list, "metrics") && !slice_is(list, "findings")) ||
         !link_gateway_awaits_reports(w->peers, w->now)) {
         return false;
     }

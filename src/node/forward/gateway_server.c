@@ -71,6 +71,7 @@ apps_note(struct worker *w, struct slice rest, struct gateway_row *value)
     value->reports_apps = app_codec_read(rest, w->now, &apps);
     if (value->reports_apps) {
         value->clients = apps.clients;
+        value->findings = apps.findings;
         app_stats_add_report(w->node->apps, value->report.name, &apps);
         pool_report_add(w, &apps);
     }

@@ -56,19 +56,25 @@ link_gateway_reaches_any(const struct peers *p)
 }
 
 void
+link_gateway_report_soon(struct peers *p)
+{
+    for (struct link *l = p->first; l && is_reporter(p); l = l->next) {
+        l->reported = 0;
+    }
+}
+
+void
 link_gateway_view(struct peers *p, const struct view *v, usec_t now)
 {
-    bool has_new_keys = p->gateway.keys != v->node[v->self].info.keys;
-
+    if (p->gateway.keys != v->node[v->self].info.keys) {
+        link_gateway_report_soon(p); /* a key rotation waits for that */
+    }
     p->gateway.keys = v->node[v->self].info.keys;
     p->gateway.poll_at = 0;
     for (unsigned i = 0; i < p->at_count; i++) {
         const struct view_node *n = &v->node[i];
         struct link *l = p->at[i];
 
-        if (l && has_new_keys && is_reporter(p)) {
-            l->reported = 0; /* a key rotation waits for that report */
-        }
         if (!l || l->state != LINK_DOWN || n->state >= MEMBER_DEAD || l->nonce == n->info.nonce) {
             continue;
         }
@@ -141,6 +147,9 @@ apps_write(const struct link *l, const char *self, char *out, usec_t now)
         bool is_late = l->first && now - l->heard >= LINK_SILENCE;
 
         app_stats_make_report(w->node->apps, self, now, &apps);
+        if (!member_can(&w->view->node[view_find(w->view, l->node)].info, CAN_FINDINGS)) {
+            apps.findings.len = 0;
+        }
         if (!is_late && l->breaker.state == BREAKER_CLOSED) {
             app_stats_take_news(w->node, now, &apps);
         }

@@ -34,6 +34,8 @@ void link_gateway_step(struct peers *p, bool is_round, usec_t now);
 /* Returns the time until the next round. */
 usec_t link_gateway_pause(struct peers *p);
 
+/* Makes the next step send a report to every node. */
+void link_gateway_report_soon(struct peers *p);
 /* Adds the gateway's report to a ping. body needs GATEWAY_CODEC_MAX + APP_CODEC_MAX bytes. */
 void link_gateway_report(struct link *l, struct peer_ping *ping, char *body, usec_t now);
 /* Call for each pong. */

@@ -14,7 +14,8 @@ static const struct {
     const char *second; /* NULL: any */
 } open_forms[] = {
     { OP_STATS, "", NULL },
-    { OP_STATS, "items slabs sizes conns clients metrics latency sizing compression", NULL },
+    { OP_STATS, "items slabs sizes conns clients metrics latency sizing compression findings",
+      NULL },
     { OP_STATS, "node local totals cluster ring peers gateways history persist flash", NULL },
     { OP_STATS, "extstore settings hotkeys slow apps prefixes cachedump pools", NULL },
     { OP_STATS, "detail", "dump" },

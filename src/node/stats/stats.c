@@ -6,6 +6,7 @@
 #include "node/core/latency.h"
 #include "node/stats/history.h"
 #include "node/stats/metadump.h"
+#include "node/stats/own_findings.h"
 #include "node/stats/prefix_traffic.h"
 #include "node/stats/stats_prefix.h"
 #include "node/stats/sync_verdict.h"
@@ -325,8 +326,8 @@ setting_emit(void *arg, const char *key, const char *value)
 }
 
 /* Lists memcached's settings, or with "all" every setting by its Magpie name. */
-static void
-stats_settings(struct stats_sink *s)
+void
+stats_settings_emit(struct stats_sink *s)
 {
     struct words words;
 
@@ -339,8 +340,8 @@ stats_settings(struct stats_sink *s)
 }
 
 /* Lists every metric by its Prometheus name, unaffected by "stats reset". */
-static void
-stats_metrics(struct stats_sink *s)
+void
+stats_metrics_emit(struct stats_sink *s)
 {
     const struct worker *w = s->worker;
     struct metrics_sum now;
@@ -457,9 +458,9 @@ static const struct {
     void (*run)(struct stats_sink *s);
     bool binary; /* known in the binary protocol as well */
 } stats_lists[] = {
-    { "settings", stats_settings, true }, { "items", stats_items, true },
+    { "settings", stats_settings_emit, true }, { "items", stats_items, true },
     { "slabs", stats_slabs, true },       { "sizes", stats_sizes, true },
-    { "conns", stats_conns, false },         { "metrics", stats_metrics, true },
+    { "conns", stats_conns, false },         { "metrics", stats_metrics_emit, true },
     { "cluster", stats_cluster_emit, true }, { "ring", stats_ring_emit, true },
     { "peers", stats_peers_emit, true },     { "persist", stats_persist_emit, true },
     { "latency", stats_latency_emit, true }, { "hotkeys", stats_hotkeys_emit, true },
@@ -468,6 +469,7 @@ static const struct {
     { "node", stats_node_emit, true },       { "compression", stats_compression_emit, true },
     { "clients", stats_clients_emit, true }, { "slow", stats_slow_emit, true },
     { "gateways", stats_gateways_emit, true }, { "flash", stats_flash_emit, true },
+    { "findings", own_findings_emit, false },
     { "pools", stats_pools_emit, true },
 };
 

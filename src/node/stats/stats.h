@@ -67,6 +67,10 @@ void stats_survey_free(struct stats_survey *p);
 MUST_CHECK bool stats_survey_step(struct worker *w, const struct tenant *tenant, uint64_t *ticket,
                                   bool *ret_done);
 
+/* The rows of "stats settings" and "stats metrics". */
+void stats_settings_emit(struct stats_sink *s);
+void stats_metrics_emit(struct stats_sink *s);
+
 /* The rows of "stats sizing". */
 void stats_sizing_emit(struct stats_sink *s);
 

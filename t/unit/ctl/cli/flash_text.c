@@ -28,24 +28,3 @@ Test(flash_text, healthy_node_has_two_lines)
                      "flash        0 of the items, 0.0 of 0 MiB (0.0 %), 0.0 MiB written\n"
                      "flash reads  0.00 % of the hits\n");
 }
-
-Test(flash_text, advice_names_the_cause)
-{
-    static const struct {
-        const char *rows, *words;
-    } row[] = {
-        { "STAT limited_by file\r\n", "enlarge flash_path" },
-        { "STAT limited_by memory\r\n", "raise memory_limit" },
-        { "STAT limited_by write_rate\r\n", "flash_write_rate keeps" },
-        { "STAT state slow\r\n", "warning      the flash device is slow" },
-        { "STAT state failing\r\n", "warning      the flash device is failing" },
-    };
-
-    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
-        for (size_t k = 0; k < sizeof row / sizeof *row; k++) {
-            bool is_said = strstr(printed("", row[i].rows, ""), row[k].words) != NULL;
-
-            cr_expect(is_said == (i == k), "%s: %s", row[i].rows, row[k].words);
-        }
-    }
-}

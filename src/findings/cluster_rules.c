@@ -1,0 +1,353 @@
+#include "findings/cluster_rules.h"
+#include "encoding/duration.h"
+#include "encoding/member_list.h"
+#include "encoding/stat_rows.h"
+#include "types/sync_fault.h"
+
+#include <stdio.h>
+
+#define FRAGILE     0.85 /* of hits; as in the alert MagpieFewHitsSurvive */
+#define ZONE_EXCESS 1.25 /* tolerated ratio of a zone's weight to the share that it can fill */
+#define ZONES_MAX   16U  /* with more, none is compared */
+
+/* What the members have in common. */
+struct survey {
+    struct slice head; /* the rows before the first member */
+    struct slice release;
+    bool has_other_release;
+    bool has_rollout; /* a member does not serve, or has no zone */
+    unsigned away;    /* members that are down, and still have keys */
+    char voters[128]; /* those that are not alive */
+    unsigned zones;
+    struct {
+        struct slice name;
+        double weight;
+    } zone[ZONES_MAX];
+};
+
+static bool
+member_says(const struct listed_member *m, const char *name, const char *value)
+{
+    return slice_is(member_list_value(m, name), value);
+}
+
+static bool
+is_said(struct slice value)
+{
+    return value.len > 0 && !slice_is(value, "-");
+}
+
+/* -- settings ---------------------------------------------------------------------------------- */
+
+static void
+change_check(struct finding_list *l, struct slice head)
+{
+    struct slice change = stat_rows_find(head, "settings_change");
+    struct slice state = stat_rows_find(head, "settings");
+    enum finding_id id = FINDING_settings_held;
+
+    if (slice_is(state, "waiting") || slice_is(state, "few_nodes")) {
+        id = FINDING_settings_blocked;
+    } else if (slice_is(state, "adopting") || slice_is(state, "moving")) {
+        id = FINDING_settings_change;
+    }
+    if (is_said(change)) {
+        finding_list_add(l, id, 0, "%.*s", FINDING_LIST_ARG(change));
+    }
+}
+
+static void
+member_check_settings(struct finding_list *l, const struct listed_member *m)
+{
+    struct slice asks = member_list_value(m, "asks");
+    struct slice unsaved = member_list_value(m, "unsaved");
+
+    l->node = m->name;
+    if (is_said(asks)) {
+        finding_list_add(l, FINDING_settings_differ, 0, "%.*s", FINDING_LIST_ARG(asks));
+    }
+    if (is_said(unsaved)) {
+        finding_list_add(l, FINDING_cluster_unsaved, 0, "%.*s", FINDING_LIST_ARG(unsaved));
+    }
+}
+
+void
+cluster_rules_apply_settings(struct finding_list *l, struct slice cluster)
+{
+    struct listed_member m;
+
+    change_check(l, cluster);
+    while (member_list_next(&cluster, &m)) {
+        member_check_settings(l, &m);
+    }
+}
+
+/* -- single members ---------------------------------------------------------------------------- */
+
+void
+cluster_rules_add_crash(struct finding_list *l, struct slice node, struct slice crashes,
+                        struct slice last)
+{
+    double count = stat_rows_real(crashes);
+    char time[DURATION_MAX];
+
+    if (count >= 1) {
+        finding_list_add(l, FINDING_crashed, (uint64_t)count, "%s%.*s\t%.0f time%s\t%s",
+                         l->is_gateway ? "gateway " : "", FINDING_LIST_ARG(node), count,
+                         count > 1 ? "s" : "", duration_of_seconds(stat_rows_real(last), time));
+    }
+}
+
+static void
+member_check_link(struct finding_list *l, const struct listed_member *m, enum sync_fault fault)
+{
+    if (fault == SYNC_FAULT_RELAYED) {
+        finding_list_add(l, FINDING_link_relayed, 0, "%.*s", FINDING_LIST_ARG(m->name));
+    } else if (sync_fault_phrase(fault) != NULL) {
+        finding_list_add(l, FINDING_link_fails, 0, "%s\t%.*s", sync_fault_phrase(fault),
+                         FINDING_LIST_ARG(m->name));
+    }
+}
+
+static bool
+member_is_away(const struct listed_member *m)
+{
+    return member_list_is_down(m) && is_said(member_list_value(m, "place")) &&
+           !member_list_is_witness(m);
+}
+
+static void
+member_check_down(struct finding_list *l, const struct listed_member *m, struct slice head)
+{
+    enum finding_id id = FINDING_dead;
+    char time[DURATION_MAX];
+
+    if (slice_is(m->state, "left")) {
+        id = FINDING_stopped;
+    } else if (member_says(m, "unreachable", "yes")) {
+        id = FINDING_unreachable;
+    } else if (stat_rows_says(head, "majority", "no")) {
+        id = FINDING_dead_or_cut_off;
+    }
+    if (id != FINDING_stopped || is_said(member_list_value(m, "place"))) {
+        finding_list_add(l, id, 0, "%.*s\t%s", FINDING_LIST_ARG(m->name),
+                         duration_of_seconds(stat_rows_real(member_list_value(m, "since")), time));
+    }
+}
+
+static void
+member_check_speed(struct finding_list *l, const struct listed_member *m)
+{
+    bool is_demoted = member_list_is_demoted(m);
+    double ms = 1000 * stat_rows_real(member_list_value(m, "round_trip"));
+    char detail[48];
+
+    /* A short round trip does not explain a demotion. */
+    if (ms > (is_demoted ? 10 : 0)) {
+        snprintf(detail, sizeof detail, ", round trip %.*f ms", ms < 10, ms);
+    } else {
+        snprintf(detail, sizeof detail, "%s", is_demoted ? ", or for its flash device" : "");
+    }
+    finding_list_add(l, is_demoted ? FINDING_demoted : FINDING_slow, ms > 0 ? (uint64_t)ms : 0,
+                     "%.*s\t%s", FINDING_LIST_ARG(m->name), detail);
+}
+
+static void
+member_check(struct finding_list *l, const struct listed_member *m, struct slice head)
+{
+    member_check_settings(l, m);
+    cluster_rules_add_crash(l, m->name, member_list_value(m, "crashes"),
+                            member_list_value(m, "last_crash"));
+    if (member_list_is_down(m)) {
+        member_check_down(l, m, head);
+        return;
+    }
+    if (slice_is(m->state, "suspect")) {
+        finding_list_add(l, FINDING_suspected, 0, "%.0f", stat_rows_number(head, "suspect"));
+    }
+    if (member_list_is_slow(m)) {
+        member_check_speed(l, m);
+    }
+    finding_list_add_if(l, FINDING_leaving, member_says(m, "place", "leaving"));
+    finding_list_add_if(l, FINDING_older_release,
+                        member_list_release(member_list_value(m, "magpie_version")) <
+                            MEMBER_LIST_FINDINGS);
+}
+
+/* -- all members ------------------------------------------------------------------------------- */
+
+static void
+survey_add(struct survey *s, const struct listed_member *m)
+{
+    struct slice release = member_list_value(m, "magpie_version");
+    struct slice zone = member_list_value(m, "zone");
+    unsigned i = 0;
+
+    s->away += member_is_away(m);
+    if (!slice_is(m->state, "alive") && member_says(m, "voter", "yes")) {
+        finding_list_append(s->voters, sizeof s->voters, slice_of(", ", s->voters[0] ? 2 : 0));
+        finding_list_append(s->voters, sizeof s->voters, m->name);
+    }
+    if (member_list_is_down(m)) {
+        return;
+    }
+    s->has_other_release |= s->release.ptr != NULL && !slice_eq(s->release, release);
+    s->release = release;
+    if (member_list_is_witness(m)) {
+        return;
+    }
+    while (i < s->zones && !slice_eq(s->zone[i].name, zone)) {
+        i++;
+    }
+    s->has_rollout |= i == ZONES_MAX || !is_said(zone) || !member_says(m, "acts", "yes");
+    if (!s->has_rollout) {
+        s->zones += i == s->zones;
+        s->zone[i].name = zone;
+        s->zone[i].weight += stat_rows_real(member_list_value(m, "weight"));
+    }
+}
+
+/* With enough zones, each holds at most one copy of a key, however many nodes it has. */
+static void
+zones_check(struct finding_list *l, const struct survey *s)
+{
+    struct slice critical = stat_rows_find(s->head, "critical_zone");
+    double replicas = stat_rows_number(s->head, "replicas");
+    double total = 0;
+    unsigned most = 0;
+
+    if (slice_is(critical, "-")) {
+        finding_list_add(l, FINDING_critical_zone, 0, "the nodes without a zone");
+    } else if (critical.len > 0) {
+        finding_list_add(l, FINDING_critical_zone, 0, "zone %.*s", FINDING_LIST_ARG(critical));
+    }
+    for (unsigned i = 0; i < s->zones; i++) {
+        total += s->zone[i].weight;
+        most = s->zone[i].weight > s->zone[most].weight ? i : most;
+    }
+    if (!s->has_rollout && stat_rows_says(s->head, "dead", "0") && s->zones >= replicas &&
+        total > 0 && s->zone[most].weight * replicas > ZONE_EXCESS * total) {
+        finding_list_add(l, FINDING_zones_uneven, 0, "%.*s\t%.0f %%",
+                         FINDING_LIST_ARG(s->zone[most].name), 100 * s->zone[most].weight / total);
+    }
+}
+
+/* With one replica or one node, the operator has chosen to lose keys. */
+static void
+sync_check(struct finding_list *l, struct slice head)
+{
+    struct slice share = stat_rows_find(head, "surviving_hits");
+    struct slice worst = stat_rows_find(head, "worst_node");
+
+    if (!slice_is(member_list_sync_status(head), "all")) {
+        finding_list_add_if(l, FINDING_unconfirmed, true);
+        finding_list_add_if(l, FINDING_out_of_sync, stat_rows_says(head, "dead", "0"));
+    } else if (is_said(share) && stat_rows_real(share) < FRAGILE &&
+               stat_rows_number(head, "replicas") > 1 && stat_rows_number(head, "acting") > 1) {
+        finding_list_add(l, FINDING_few_hits_survive, 0, "%.0f %%\t%.*s",
+                         100 * stat_rows_real(share), FINDING_LIST_ARG(worst));
+    }
+}
+
+enum finding_id
+cluster_rules_quorum(struct slice cluster)
+{
+    bool is_minority = stat_rows_says(cluster, "majority", "no");
+
+    if (!stat_rows_says(cluster, "quorum", "refused")) {
+        if (stat_rows_says(cluster, "quorum", "waiting")) {
+            return FINDING_quorum_waits;
+        }
+        return is_minority ? FINDING_no_majority : FINDINGS;
+    }
+    if (is_minority) {
+        return FINDING_quorum_no_majority;
+    }
+    if (2 * stat_rows_number(cluster, "alive") <= stat_rows_number(cluster, "replicas")) {
+        return FINDING_quorum_few_nodes;
+    }
+    if (stat_rows_number(cluster, "orphaned") > 0) {
+        return FINDING_quorum_orphaned;
+    }
+    return stat_rows_says(cluster, "epoch_pending", "yes") ? FINDING_quorum_unconfirmed
+                                                           : FINDING_quorum_few_replicas;
+}
+
+/* Adds what only a node knows. */
+static void
+node_check(struct finding_list *l, const struct survey *s)
+{
+    enum finding_id quorum = cluster_rules_quorum(s->head);
+    double skew = stat_rows_number(s->head, "clock_skew");
+    char time[DURATION_MAX];
+
+    if (quorum != FINDINGS) {
+        finding_list_add(l, quorum, 0, "%s", s->voters[0] ? s->voters : "see magpiectl ring");
+    }
+    skew = skew < 0 ? -skew : skew;
+    if (skew > 0) {
+        finding_list_add(l, FINDING_clocks_differ, (uint64_t)skew, "%s",
+                         duration_of_seconds(skew, time));
+    }
+    /* A node that is away has other keys until it is back. */
+    finding_list_add_if(l, FINDING_keys_differ,
+                        s->away == 0 && stat_rows_number(s->head, "keys_behind") > 0);
+    finding_list_add_if(l, FINDING_isolated, stat_rows_says(s->head, "isolated", "yes"));
+    finding_list_add_if(l, FINDING_joining, stat_rows_says(s->head, "phase", "joining"));
+    finding_list_add_if(l, FINDING_resyncing, stat_rows_says(s->head, "copying", "yes"));
+    finding_list_add_if(l, FINDING_versions_differ, s->has_other_release);
+    finding_list_add_if(l, FINDING_two_replicas,
+                        is_said(stat_rows_find(s->head, "settings_advice")));
+    change_check(l, s->head);
+    sync_check(l, s->head);
+    zones_check(l, s);
+}
+
+static void
+gateway_check(struct finding_list *l, struct slice head)
+{
+    struct slice problem = stat_rows_find(head, "problem");
+
+    if (problem.len > 0) {
+        finding_list_add(l, FINDING_gateway_stranded, 0, "%.*s", FINDING_LIST_ARG(problem));
+    } else if (!stat_rows_says(head, "ready", "yes")) {
+        finding_list_add(l, FINDING_gateway_stranded, 0, "the gateway reaches no node");
+    }
+}
+
+void
+cluster_rules_apply(struct finding_list *l, struct slice cluster)
+{
+    struct survey s = { .head = member_list_head(cluster) };
+    const struct slice self = l->node;
+    const bool is_gateway = l->is_gateway;
+    struct listed_member m;
+
+    for (struct slice rest = cluster; member_list_next(&rest, &m);) {
+        if (member_list_is_superseded(&m)) {
+            continue;
+        }
+        survey_add(&s, &m);
+        member_check_link(l, &m, sync_fault_parse(member_list_value(&m, "link")));
+        if (member_says(&m, "lacks_writes", "yes")) {
+            member_check_link(l, &m, SYNC_FAULT_WRITES);
+        }
+        l->is_gateway = false;
+        member_check(l, &m, s.head);
+        l->node = self;
+        l->is_gateway = is_gateway;
+    }
+    finding_list_add_if(l, FINDING_unprotected, stat_rows_says(s.head, "unprotected", "yes"));
+    finding_list_add_if(l, FINDING_seeds_stale, stat_rows_says(s.head, "seeds", "stale"));
+    finding_list_add_if(l, FINDING_seeds_unresolved, stat_rows_says(s.head, "seeds", "unresolved"));
+    if (is_gateway) {
+        gateway_check(l, s.head);
+        return;
+    }
+    node_check(l, &s);
+    while (s.away >= stat_rows_number(s.head, "replicas") && member_list_next(&cluster, &m)) {
+        l->node = m.name;
+        finding_list_add_if(l, FINDING_no_live_replica, member_is_away(&m));
+    }
+    l->node = self;
+}

@@ -1,0 +1,23 @@
+/*
+ * finding_text.h - writes findings as sentences, as JSON and as rows of "stats findings", and
+ * reads such rows.
+ *
+ * Tested in t/unit/findings/finding_list.c and t/fuzz/findings.c.
+ */
+#pragma once
+#include "base/json.h"
+#include "findings/finding_list.h"
+
+#define FINDING_TEXT_MAX 2048 /* bytes */
+
+/* Writes "cause; remedy".  Returns out. */
+const char *finding_text_line(const struct finding *f, char out[FINDING_TEXT_MAX]);
+/* Returns the worst level of a list, or "ok" if it has only notes. */
+const char *finding_text_health(const struct finding_list *l);
+/* Writes the members "health" and "findings". */
+void finding_text_json(const struct finding_list *l, struct json *j);
+
+/* Appends the rows "<index>:name" and so on.  Returns false if out of memory. */
+MUST_CHECK bool finding_text_write(const struct finding *f, size_t index, struct buf *out);
+/* Takes the next finding off rows from any server.  Returns false at their end. */
+bool finding_text_read(struct slice *rest, struct finding *ret);

@@ -1,0 +1,23 @@
+/*
+ * own_findings.h - decides the findings of this process, and answers "stats findings".
+ *
+ * Each request applies the rules anew.  A regular review does the same, so that the process knows
+ * how long a condition has lasted.  A gateway sends its findings to all nodes, which list them too.
+ *
+ * A worker's thread, unless noted.  Tested in t/integration/findings.py.
+ */
+#pragma once
+#include "node/stats/stats.h"
+
+#define OWN_FINDINGS_EVERY (2 * USEC_PER_SEC)
+
+/* Returns NULL if out of memory.  The caller frees the result with free().  Any thread. */
+struct own_findings *own_findings_new(const struct settings *s);
+/* Notes refusals of a tenant, of which one was for this key.  The key may be empty. */
+void own_findings_note_refusal(const struct worker *w, struct slice tenant, struct slice key,
+                               unsigned count);
+/* Calls log() for each finding with FINDING_IS_LOGGED that has begun.  Overwrites w->blob.
+ * Worker 0, after a change of the settings, and every OWN_FINDINGS_EVERY unless it sleeps. */
+void own_findings_review(struct worker *w, void (*log)(const char *text));
+/* The rows of "stats findings".  Text protocol only. */
+void own_findings_emit(struct stats_sink *s);
