@@ -14,6 +14,7 @@ SRC_CFLAGS = $(AM_CFLAGS) $(STRICT_CFLAGS)
 CLEANFILES =
 EXTRA_DIST = $(OTHER_FILES) $(PAGE_FILES) .clang-format .clang-tidy .dockerignore .github \
 	bootstrap build-aux/list-sources build-aux/list-sources.awk compose.yaml contrib debian \
+	build-aux/find-commit build-aux/link-stamped \
 	eslint.config.js ruff.toml systemd/magpied.service.in $(SYSTEMD_SOCKETS)
 dist_doc_DATA = CONTRIBUTING.md COPYING NEWS README.md SECURITY.md systemd/magpied-gateway.conf
 
@@ -50,6 +51,18 @@ bin_PROGRAMS = magpied magpiectl magpie-bench
 magpied_SOURCES = src/daemon/main.c
 magpied_CFLAGS = $(libdaemon_a_CFLAGS)
 magpied_LDADD = $(GROUP) $(LINK_daemon) $(END_GROUP)
+# Crash reports name the commit and the functions.  A new commit only links the program again.
+magpied_LINK = NM='$(NM)' $(SHELL) $(top_srcdir)/build-aux/link-stamped $@ magpied.commit \
+	$(CCLD) $(magpied_CFLAGS) $(CFLAGS) -Wl,--build-id $(AM_LDFLAGS) $(LDFLAGS)
+EXTRA_magpied_DEPENDENCIES = magpied.commit build-aux/link-stamped
+CLEANFILES += magpied.commit
+FIND_COMMIT = $(SHELL) $(top_srcdir)/build-aux/find-commit
+# git may refuse the user who installs; the commit of the build then stays.
+magpied.commit: look-at-folders
+	@commit=$$($(FIND_COMMIT)) && \
+	if [ ! -s $@ ] || { [ $$commit != unknown ] && [ $$commit != "$$(cat $@)" ]; }; then \
+	    echo $$commit > $@; \
+	fi
 
 magpiectl_SOURCES = src/ctl/main.c
 magpiectl_CFLAGS = $(SRC_CFLAGS)
@@ -117,6 +130,7 @@ help-common:
 	@echo 'make install, uninstall, dist, distcheck, clean'
 
 dist-hook:
+	$(FIND_COMMIT) > $(distdir)/build-aux/commit
 	find $(distdir) -name __pycache__ -prune -exec rm -rf {} +
 
 .PHONY: help-common look-at-folders

@@ -179,6 +179,8 @@ spec:
             - name: POD_ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - {name: ZONE_FILE, value: /run/magpie-zone/zone}
+            # It outlives a crash of the container, and tells of that and of the valid values on flash.
+            - {name: RUNTIME_DIRECTORY, value: /run/magpie-runtime}
             - {name: MAGPIE_JOIN, value: magpie-nodes}
             - {name: MAGPIE_HTTP, value: "*:8080"}
           ports:
@@ -219,8 +221,11 @@ spec:
               - ALL
             readOnlyRootFilesystem: true
           volumeMounts:
+            - {name: magpie-runtime, mountPath: /run/magpie-runtime}
             - {name: magpie-zone, mountPath: /run/magpie-zone, readOnly: true}
       volumes:
+        - name: magpie-runtime
+          emptyDir: {medium: Memory}
         - name: magpie-zone
           emptyDir: {medium: Memory}
         # Only find-zone mounts this token.

@@ -5,8 +5,10 @@
 #ifdef HAVE_BACKTRACE
 #include <execinfo.h>
 #endif
+#include <fcntl.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,18 +24,40 @@ static const char         *panic_build = "unknown build";
 static _Thread_local void *panic_stack;
 static _Atomic pid_t       panic_thread; /* the first thread that crashed; 0: none */
 static _Atomic int         panic_log = -1;
+static const char         *panic_file;
+static const char         *panic_functions = "";
+static uintptr_t           panic_load_address;
+
+/* Never opens an existing file or a link, because other users may write in its folder. */
+static void
+file_create(void)
+{
+    if (panic_file != NULL && atomic_load(&panic_log) < 0) {
+        int fd = open(panic_file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+
+        if (fd >= 0) {
+            atomic_store(&panic_log, fd);
+        }
+    }
+}
 
 static void
-text_write(const char *text)
+bytes_write(const char *text, size_t len)
 {
     const int fds[] = { STDERR_FILENO, atomic_load(&panic_log) };
 
     for (size_t i = 0; i < sizeof fds / sizeof *fds; i++) {
         /* A failure here cannot be reported. */
-        ssize_t n = fds[i] >= 0 ? write(fds[i], text, strlen(text)) : 0;
+        ssize_t n = fds[i] >= 0 ? write(fds[i], text, len) : 0;
 
         (void)n;
     }
+}
+
+static void
+text_write(const char *text)
+{
+    bytes_write(text, strlen(text));
 }
 
 static void
@@ -60,6 +84,7 @@ typedef int assert_line_t; /* musl */
 void
 __assert_fail(const char *assertion, const char *file, assert_line_t line, const char *function)
 {
+    file_create();
     text_write(file);
     text_write(":");
     number_write((uint64_t)line, 10);
@@ -101,15 +126,45 @@ backtrace_prepare(void)
     backtrace(frame, 1);
 }
 
+/* Writes "NAME [+0xOFFSET]", with the offset that addr2line takes.  Returns false if the address
+ * is in no known function. */
+static bool
+function_write(uintptr_t address)
+{
+    uintptr_t offset = address - panic_load_address;
+
+    for (const char *line = panic_functions, *end; (end = strchr(line, '\n')); line = end + 1) {
+        char     *rest;
+        uintptr_t start = strtoul(line, &rest, 16);
+        uintptr_t size = strtoul(rest, &rest, 16);
+
+        if (offset >= start && offset - start < size) {
+            bytes_write(rest + 1, (size_t)(end - rest - 1));
+            text_write(" [+0x");
+            number_write(offset, 16);
+            text_write("]\n");
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The frame after the signal's trampoline has the interrupted instruction.  The others have return
+ * addresses, which may lie just past the calling function. */
 static void
-backtrace_write(void)
+backtrace_write(const void *trampoline)
 {
     void *frames[PANIC_FRAMES_MAX];
     int   count = backtrace(frames, PANIC_FRAMES_MAX);
 
-    backtrace_symbols_fd(frames, count, STDERR_FILENO);
-    if (atomic_load(&panic_log) >= 0) {
-        backtrace_symbols_fd(frames, count, atomic_load(&panic_log));
+    for (int i = 0; i < count; i++) {
+        if (function_write((uintptr_t)frames[i] - (i == 0 || frames[i - 1] != trampoline))) {
+            continue;
+        }
+        backtrace_symbols_fd(&frames[i], 1, STDERR_FILENO);
+        if (atomic_load(&panic_log) >= 0) {
+            backtrace_symbols_fd(&frames[i], 1, atomic_load(&panic_log));
+        }
     }
 }
 
@@ -121,16 +176,18 @@ backtrace_prepare(void)
 }
 
 static void
-backtrace_write(void)
+backtrace_write(const void *trampoline)
 {
+    (void)trampoline;
     text_write("not available with this C library\n");
 }
 
 #endif
 
 static void
-panic_report(int number, const siginfo_t *info)
+panic_report(int number, const siginfo_t *info, const void *trampoline)
 {
+    file_create();
     text_write("\npanic: ");
     text_write(panic_build);
     text_write(": ");
@@ -150,7 +207,7 @@ panic_report(int number, const siginfo_t *info)
     text_write(", thread ");
     number_write((uint64_t)syscall(SYS_gettid), 10);
     text_write("\nbacktrace:\n");
-    backtrace_write();
+    backtrace_write(trampoline);
 }
 
 static void
@@ -162,7 +219,7 @@ panic_handle(int number, siginfo_t *info, void *context)
 
     (void)context;
     if (atomic_compare_exchange_strong(&panic_thread, &first, self)) {
-        panic_report(number, info);
+        panic_report(number, info, __builtin_return_address(0));
     } else if (first != self) {
         /* Let the first thread finish its report; it then ends the process. */
         sleep(10);
@@ -192,6 +249,19 @@ panic_install(const char *build)
         }
     }
     panic_thread_start();
+}
+
+void
+panic_set_functions(const char *table, uintptr_t load_address)
+{
+    panic_functions = table;
+    panic_load_address = load_address;
+}
+
+void
+panic_set_file(const char *path)
+{
+    panic_file = path;
 }
 
 void

@@ -6,6 +6,7 @@
  */
 #pragma once
 #include <assert.h>
+#include <stdint.h>
 
 /* Checks too costly for production; assert() itself is always on. */
 #ifdef MAGPIE_DEBUG
@@ -17,6 +18,12 @@
 /* Installs handlers for SIGABRT, SIGSEGV, SIGBUS, SIGFPE and SIGILL, except where one exists (a
  * sanitizer's).  Stores the pointer build.  Call once, before starting threads. */
 void panic_install(const char *build);
+/* Names the functions in backtraces.  table has lines of "OFFSET SIZE NAME", with hexadecimal
+ * numbers.  Stores the pointer.  Call before starting threads. */
+void panic_set_functions(const char *table, uintptr_t load_address);
+/* Names a new file that a crash creates for its report if there is no log file.  Stores the
+ * pointer.  Call before starting threads. */
+void panic_set_file(const char *path);
 /* Sets the log file that also receives the report; -1: none. */
 void panic_set_log(int fd);
 /* Gives the calling thread an alternate signal stack, so that a stack overflow is reported too.

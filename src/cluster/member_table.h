@@ -22,6 +22,8 @@ struct member {
     uint8_t                   skips;     /* probes skipped because of recent traffic */
     bool                      in_round : 1;
     bool                      was_cut : 1; /* it has returned from dead without a restart */
+    bool                      has_refused : 1; /* a connection, since its latest announcement */
+    unsigned                  last_exit : 2;   /* enum swim_exit */
     uint8_t                   reported;  /* bool: already dead or left when first seen */
 };
 

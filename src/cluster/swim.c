@@ -403,6 +403,7 @@ sleep_notice(struct swim *s)
     usec_t late = s->now - s->wake_at;
 
     if (late > s->config.probe_interval) {
+        s->resumed_at = s->now;
         suspicion_shift(&s->suspicions, late);
         swim_probe_shift(s, late);
     }
@@ -503,7 +504,7 @@ swim_member_at(const struct swim *s, size_t i, struct swim_member *ret)
     }
     m = &s->table.at[i];
     *ret = (struct swim_member){ m->info, (enum member_state)m->state, m->since,
-                                 member_incarnation(m) };
+                                 member_incarnation(m), (enum swim_exit)m->last_exit };
     return true;
 }
 

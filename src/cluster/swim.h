@@ -150,11 +150,19 @@ void swim_free(struct swim *s);
 /* Fails only with ERR_NOMEM. *out is valid even then, with the part that succeeded. */
 err_t swim_step(struct swim *s, const struct swim_event *ev, usec_t now, struct swim_out *out);
 
+/* How a member's previous process ended. */
+enum swim_exit {
+    SWIM_EXIT_UNKNOWN,
+    SWIM_EXIT_STOP,  /* it announced a stop, or may have done so while it was out of reach */
+    SWIM_EXIT_CRASH, /* its machine refused a connection, and it had announced no stop */
+};
+
 struct swim_member {
     const struct member_info *info; /* valid until the next step */
     enum member_state         state;
     usec_t                    since;
     uint64_t                  incarnation; /* the latest known; that of info may be older */
+    enum swim_exit            last_exit;
 };
 /* Gets the i-th member; 0 is this node, the rest are unordered. Returns false past the end. */
 bool swim_member_at(const struct swim *s, size_t i, struct swim_member *ret);

@@ -130,6 +130,7 @@ struct swim {
     struct { node_id id; usec_t until; } *fallen; /* dead, still sent gossip; oldest first */
     size_t             fallen_count, fallen_capacity;
     usec_t             again_at;     /* time to retry the only peer after a refused connection */
+    usec_t             resumed_at; /* end of the last pause of this process */
     struct { node_id id; usec_t until; } spared[SPARED_MAX];
     node_id            conflict;     /* reported last */
     usec_t             conflict_at;

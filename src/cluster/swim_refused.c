@@ -122,6 +122,14 @@ refused_die(struct swim *s, uint16_t index)
     }
 }
 
+/* False if a partition or a pause of this node may have hidden the member's clean stop. */
+static bool
+stop_would_be_known(const struct swim *s, const struct member *m)
+{
+    return (m->state == MEMBER_ALIVE || (m->state == MEMBER_SUSPECT && is_fresh(s, m->since))) &&
+           s->now - s->resumed_at > 2 * REFUSED_LASTS;
+}
+
 void
 swim_refused(struct swim *s, node_id id)
 {
@@ -130,6 +138,7 @@ swim_refused(struct swim *s, node_id id)
     node_id           self = swim_self(s)->info->id;
     struct suspicion *one;
 
+    m->has_refused |= m != swim_self(s) && stop_would_be_known(s, m);
     if (m == swim_self(s) || s->leaving || !member_is_here(m) || member_is_spared(s, id)) {
         return;
     }
@@ -171,6 +180,7 @@ swim_refused_received(struct swim *s, const struct swim_event *ev, const struct 
         return;
     }
     one = &s->suspicions.slot[about->suspicion];
+    about->has_refused |= stop_would_be_known(s, about);
     is_news = !is_fresh(s, one->word_at);
     one->word_at = s->now;
     one->word_from = m->from;

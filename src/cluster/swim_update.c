@@ -251,6 +251,23 @@ member_usurped(struct swim *s, const struct member *m, const struct member_info 
     return true;
 }
 
+/* Call before news replaces the member's info. Silence is no evidence of a crash, because a
+ * partition also hides a clean stop. */
+static void
+exit_judge(struct member *m, const struct member_info *news)
+{
+    if (news->nonce != m->info->nonce) {
+        m->last_exit = SWIM_EXIT_UNKNOWN;
+        if (m->state == MEMBER_LEFT || m->info->phase >= PHASE_DRAINING ||
+            (m->state == MEMBER_DEAD && !m->has_refused)) {
+            m->last_exit = SWIM_EXIT_STOP;
+        } else if (m->has_refused) {
+            m->last_exit = SWIM_EXIT_CRASH;
+        }
+    }
+    m->has_refused = false;
+}
+
 /* Applies an ALIVE with a newer incarnation. */
 static void
 member_renew(struct swim *s, uint16_t index, const struct member_info *kept)
@@ -259,6 +276,7 @@ member_renew(struct swim *s, uint16_t index, const struct member_info *kept)
     enum member_state was = (enum member_state)m->state;
     bool              same = info_equal(m->info, kept);
 
+    exit_judge(m, kept);
     swim_refusals_void(s, m, kept, same);
     if (was != MEMBER_ALIVE) {
         m->was_cut = was == MEMBER_DEAD && kept->nonce == m->info->nonce;
@@ -291,6 +309,7 @@ member_describe(struct swim *s, uint16_t index, const struct member_info *kept)
     uint64_t       held = member_incarnation(m);
     bool           same = info_equal(m->info, kept);
 
+    exit_judge(m, kept);
     member_table_release(&s->table, m->info);
     m->info = kept;
     m->ahead = (uint32_t)(held - kept->incarnation);
@@ -517,6 +536,7 @@ member_report(struct swim *s, uint16_t index, const struct gossip_message *gone)
     }
     m = &s->table.at[index];
     if (known) {
+        exit_judge(m, kept);
         broadcast_cancel(s, m);
         member_lift(s, m);
         member_table_release(&s->table, m->info);

@@ -7,6 +7,7 @@
 #pragma once
 #include "base/slice.h"
 #include "cluster/ring.h"
+#include "types/crash_times.h"
 #include "types/member_level.h"
 
 #define VIEW_NO_NODE 0xffffu /* node index: none */
@@ -22,6 +23,7 @@ struct view_node {
     bool               hands_over; /* was the primary, by view->before, of keys of this node */
     usec_t             since;       /* time of day at which the state began */
     usec_t             live_since;  /* the same, but a suspicion does not count as a change */
+    struct crash_times crashes;     /* that this node has seen since its last clean stop */
     usec_t             entry_stamp; /* stamp of its ring entry; 0: none */
     uint64_t           known_as;    /* its run and stamp when it last served beside this node;
                                        0: it was out */

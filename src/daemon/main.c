@@ -3,12 +3,11 @@
  *
  * Tested in t/system/process.py.
  */
-#include "config.h"
-
 #include "base/log.h"
 #include "base/panic.h"
 #include "crypto/secret.h"
 #include "daemon/options.h"
+#include "daemon/os/build_info.h"
 #include "daemon/server.h"
 
 #include <stdlib.h>
@@ -18,9 +17,11 @@ int
 main(int argc, char **argv)
 {
     struct settings *settings = secret_new(sizeof *settings); /* outlives every thread */
+    const struct build_info *build = build_info_get();
 
     log_set_program("magpied");
-    panic_install("magpied " MAGPIE_VERSION);
+    panic_set_functions(build->functions, build->load_address);
+    panic_install(build->text);
     if (settings == NULL) {
         log_line(LOG_LEVEL_ERROR, "%s", err_text(ERR_NOMEM));
         return EX_OSERR;

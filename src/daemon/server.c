@@ -14,9 +14,11 @@
 #include "daemon/http/http.h"
 #include "daemon/maintenance.h"
 #include "daemon/memfile.h"
+#include "daemon/os/build_info.h"
 #include "daemon/os/library_pages.h"
 #include "daemon/os/logger.h"
 #include "daemon/os/process.h"
+#include "daemon/os/run_marker.h"
 #include "daemon/os/stop_deadline.h"
 #include "daemon/os/systemd.h"
 #include "daemon/peer/peer_auth.h"
@@ -223,6 +225,8 @@ server_new_node(struct server *srv, struct err_detail *d)
         .pid = getpid(),
         .start = clock_now(),
         .event_library = loop_library(),
+        .commit = build_info_get()->commit,
+        .build_id = build_info_get()->id,
         .reserved_fds = PROCESS_RESERVED_FDS(s->net.threads),
         .cpu = clock_cpu,
         .clock = clock_now,
@@ -369,6 +373,8 @@ server_start(struct server *srv)
     if (e) {
         return startup_fail_to_open(e, &d);
     }
+    srv->node->facts.crashes = run_marker_open(srv->persist ? srv->settings->disk.data_dir : NULL,
+                                               srv->settings->net.port, clock_now());
     persist_note_flash(srv->persist, srv->flash != NULL);
     /* Workers answer queued datagrams at once, and the load would undo a delete. */
     atomic_store(&srv->node->recovering,
@@ -431,6 +437,7 @@ server_stop(struct server *srv)
         stop_deadline_extend(clock_now() + 2 * time); /* the same again for the device's cache */
         flash_thread_save(srv->flash, slice_of(srv->ring.ptr, srv->ring.len), time);
     }
+    run_marker_close(srv->runs && srv->code == 0); /* within the deadline: its disk may hang */
     stop_deadline_extend(INT64_MAX); /* a memory file that is not saved completely is lost */
     memfile_save(&srv->memfile, srv->node, slice_of(srv->ring.ptr, srv->ring.len));
     buf_free(&srv->ring);

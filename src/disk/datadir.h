@@ -7,6 +7,7 @@
  *     current, or behind       empty; "behind" while the log lacks changes, so data may be stale
  *     facts                    a cluster member's ring entries: daemon/persist/ring_file.h
  *     votes                    its votes, with keys at level quorum: daemon/persist/vote_file.h
+ *     .running                 remains after a crash: daemon/os/run_marker.h
  *     *.new                    incomplete; removed at the next start
  *     aside-*                  folders of unusable files: quarantine.h
  *

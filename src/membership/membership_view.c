@@ -49,6 +49,23 @@ unknown_nodes_date(const struct membership *c, struct view *v)
     }
 }
 
+/* Continues the member's list of the last view. */
+static struct crash_times
+crashes_of(const struct membership *c, const struct swim_member *m)
+{
+    struct crash_times crashes = { 0 };
+    uint16_t at = c->view && m->last_exit != SWIM_EXIT_STOP ? view_find(c->view, m->info->id)
+                                                            : VIEW_NO_NODE;
+
+    if (at != VIEW_NO_NODE) {
+        crashes = c->view->node[at].crashes;
+        if (m->last_exit == SWIM_EXIT_CRASH && m->info->nonce != c->view->node[at].info.nonce) {
+            crash_times_add(&crashes, c->swim_now);
+        }
+    }
+    return crashes;
+}
+
 /* Returns NULL if out of memory. */
 static struct view *
 view_make(struct membership *c, const struct ring_entries *ops)
@@ -64,6 +81,7 @@ view_make(struct membership *c, const struct ring_entries *ops)
 
         if (n) {
             *n = (struct view_node){ .info = *m.info, .state = m.state, .since = m.since };
+            n->crashes = crashes_of(c, &m);
         }
     }
     v = view_next(c->view, number, c->self.id, nodes.items, nodes.count, ops);

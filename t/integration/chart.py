@@ -356,6 +356,15 @@ def sizes_follow_the_memory():
                 (volume, drain, grace), values or "the defaults")
 
 
+def runtime_directory_outlives_each_container():
+    objects = render("gateway.enabled=true")
+    for kind in ("StatefulSet", "DaemonSet"):
+        pod = objects[kind]["spec"]["template"]["spec"]
+        mounts = {row["mountPath"]: row["name"] for row in pod["containers"][0]["volumeMounts"]}
+        name = mounts[variables(pod)["RUNTIME_DIRECTORY"]]
+        tap.ok({"name": name, "emptyDir": {"medium": "Memory"}} in pod["volumes"], kind)
+
+
 def flash_has_a_volume_of_its_own():
     """Loki's chart gives its chunk cache these arguments, and 1.2 times -m as its limit."""
     loki = "resources.limits.memory=9830Mi,extraArgs={-m,8192,-I,5m,-c,16384},flash.size=10G"
@@ -617,6 +626,7 @@ def main():
              replicas_reach_the_nodes, notes_advise_only_where_it_applies,
              harmless_values_only_warn, chart_and_magpied_need_the_same_memory,
              sizes_follow_the_memory, flash_has_a_volume_of_its_own, flash_needs_no_claim,
+             runtime_directory_outlives_each_container,
              readiness_awaits_the_copies_if_the_image_can, dashboard_is_that_of_contrib,
              policy_admits_the_named_clients_and_the_own_jobs,
              alerts_select_the_pods_of_a_deployment,

@@ -25,7 +25,8 @@ class Files:
 
     def maps(self):
         """The paths of the live maps."""
-        return [os.path.join(self.shared, name) for name in os.listdir(self.shared)]
+        return [os.path.join(self.shared, name) for name in os.listdir(self.shared)
+                if name.startswith("magpie-flash-")]
 
     def __enter__(self):
         return self

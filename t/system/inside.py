@@ -231,7 +231,7 @@ def crash_report_reaches_the_log():
         s = Server("--log-file=" + path)
         try:
             tap.is_(s.stop(signal.SIGABRT), -signal.SIGABRT, "a bug ends the process")
-            report = re.compile(rb"\npanic: magpied \S+: SIGABRT sent by process %d, second \d+ .*\n"
+            report = re.compile(rb"\npanic: magpied .+: SIGABRT sent by process %d, second \d+ .*\n"
                                 rb"backtrace:\n.+" % os.getpid(), re.S)
             tap.is_(read(path), report, "the log says where it was")
             tap.is_(s.stderr().encode(), report, "and so does standard error")

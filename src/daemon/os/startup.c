@@ -1,5 +1,6 @@
 #include "daemon/os/startup.h"
 #include "base/log.h"
+#include "base/panic.h"
 #include "daemon/os/config_paths.h"
 #include "daemon/os/heap.h"
 #include "daemon/os/logger.h"
@@ -9,8 +10,10 @@
 #include "daemon/os/systemd.h"
 #include "daemon/os/thread.h"
 
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -60,6 +63,19 @@ startup_fail_to_open(err_t e, const struct err_detail *d)
     return startup_fail(d, EX_OSERR);
 }
 
+/* A daemon loses its standard error, and may have no log file. */
+static void
+startup_name_crash_report(void)
+{
+    static char path[PATH_MAX];
+    const char *folder = getenv("TMPDIR");
+
+    (void)snprintf(path, sizeof path, "%s/magpied-crash-%ld-%lld.txt",
+                   folder != NULL && folder[0] == '/' ? folder : "/var/tmp", (long)getpid(),
+                   (long long)(clock_now() / USEC_PER_SEC));
+    panic_set_file(path);
+}
+
 int
 startup_prepare(struct startup *st, size_t reserved)
 {
@@ -80,6 +96,9 @@ startup_prepare(struct startup *st, size_t reserved)
     if (s->process.daemonize &&
         (config_paths_complete(st->settings, &d) || process_daemonize(&st->ready, &d))) {
         return startup_fail(&d, EX_OSERR);
+    }
+    if (s->process.daemonize) {
+        startup_name_crash_report();
     }
     signal(SIGPIPE, SIG_IGN);
     signal(SIGXFSZ, SIG_IGN); /* treat the file size limit as a write error */

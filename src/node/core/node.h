@@ -20,6 +20,7 @@
 #include "node/core/slow_nodes.h"
 #include "settings/settings.h"
 #include "store/store.h"
+#include "types/crash_times.h"
 #include "types/cluster.h"
 #include "types/metrics.h"
 #include <stdatomic.h>
@@ -64,6 +65,8 @@ struct process_info {
     int64_t     pid;
     usec_t      start;            /* time of day */
     const char *event_library;    /* e.g. "libev 4.33" */
+    const char *commit, *build_id; /* NULL: unknown */
+    struct crash_times crashes;   /* of its predecessors; set before the workers start */
     unsigned    reserved_fds;
     bool        in_file;          /* items are in a memory file: see store_restart() */
     bool        is_warm;          /* that file had items at the start */

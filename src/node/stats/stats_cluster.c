@@ -123,6 +123,8 @@ unsaved_text(const struct node_config *c, char *out, size_t size)
 void
 stats_node_emit(struct stats_sink *s)
 {
+    const struct process_info *process = &s->worker->node->facts;
+    unsigned crashes = crash_times_count(&process->crashes, s->worker->now);
     const struct view *v = s->worker->view;
     char name[CLUSTER_NAME_MAX], list[2048];
 

@@ -92,6 +92,8 @@ command: [{{ append $before "magpied" | join ", " }}]
   - {name: MAGPIE_INSTALLATION, value: $(POD_NAMESPACE)/{{ $name }}}
   {{- end }}
   {{- include "magpie.zoneEnv" . | indent 2 }}
+  # It outlives a crash of the container, and tells of that and of the valid values on flash.
+  - {name: RUNTIME_DIRECTORY, value: /run/magpie-runtime}
   - {name: MAGPIE_JOIN, value: {{ $name }}-nodes}
   - {name: MAGPIE_HTTP, value: "*:8080"}
   {{- if .Values.redis.enabled }}
@@ -149,7 +151,8 @@ envFrom:
 {{- end }}
 
 {{/* The rows of "volumeMounts", except the data directory. */}}
-{{- define "magpie.mounts" -}}
+{{- define "magpie.mounts" }}
+- {name: magpie-runtime, mountPath: /run/magpie-runtime}
 {{- if include "magpie.hasKeys" . }}
 - {name: secrets, mountPath: /etc/magpie, readOnly: true}
 - {name: run, mountPath: /run/magpie}
@@ -163,7 +166,9 @@ envFrom:
 {{- end }}
 
 {{/* The rows of "volumes". */}}
-{{- define "magpie.volumes" -}}
+{{- define "magpie.volumes" }}
+- name: magpie-runtime
+  emptyDir: {medium: Memory}
 {{- with .Values.extraVolumes }}
 {{ toYaml . }}
 {{- end }}

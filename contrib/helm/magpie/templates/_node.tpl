@@ -80,8 +80,6 @@ spec:
         {{- end }}
         {{- if $sizes.flash }}
         - {name: MAGPIE_FLASH_PATH, value: "/flash/values:{{ int $sizes.flash }}m"}
-        # After a crash of the container, the node finds there which values are still valid.
-        - {name: RUNTIME_DIRECTORY, value: /run/magpie-flash}
         {{- end }}
         {{- if .Values.pools }}
         - {name: MAGPIE_POOLS_FILE, value: /etc/magpie-pools/pools}
@@ -117,14 +115,12 @@ spec:
       resources:
         {{- toYaml $resources | nindent 8 }}
       {{- include "magpie.unlessDisabled" (list "securityContext" .Values.containerSecurityContext) | nindent 6 }}
-      {{- if or .Values.persistence.enabled $sizes.flash $sizes.successor .Values.pools (include "magpie.mounts" .) }}
       volumeMounts:
         {{- if .Values.persistence.enabled }}
         - {name: data, mountPath: /data}
         {{- end }}
         {{- if $sizes.flash }}
         - {name: flash, mountPath: /flash}
-        - {name: magpie-flash-map, mountPath: /run/magpie-flash}
         {{- end }}
         {{- if $sizes.successor }}
         - {name: magpie-successor, mountPath: /run/magpie-account, readOnly: true}
@@ -133,15 +129,11 @@ spec:
         - {name: magpie-pools, mountPath: /etc/magpie-pools, readOnly: true}
         {{- end }}
         {{- include "magpie.mounts" . | indent 8 }}
-      {{- end }}
     {{- with .Values.sidecars }}
     {{- tpl (toYaml .) $ | nindent 4 }}
     {{- end }}
-  {{- if or $sizes.flash $sizes.successor .Values.pools (include "magpie.volumes" .) }}
   volumes:
     {{- if $sizes.flash }}
-    - name: magpie-flash-map
-      emptyDir: {medium: Memory}
     {{- if .Values.flash.emptyDir }}
     - name: flash
       emptyDir: {sizeLimit: {{ (list . (int $sizes.items) | include "magpie.flashClaim" | fromJson).size }}}
@@ -157,5 +149,4 @@ spec:
       configMap: {name: {{ $name }}-pools}
     {{- end }}
     {{- include "magpie.volumes" . | indent 4 }}
-  {{- end }}
 {{- end }}
