@@ -21,7 +21,7 @@ struct isolation_peer {
 struct isolation {
     struct addr seed[256];
     size_t seed_count;
-    unsigned unresolved;                           /* names and files whose lookup has failed */
+    unsigned unresolved;                           /* names and files with a failed lookup */
     struct isolation_peer former[ISOLATION_PEERS]; /* members of the last run, with this node */
     unsigned former_count;
     struct isolation_peer answer[ISOLATION_PEERS]; /* a member may have several addresses */

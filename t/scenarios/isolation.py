@@ -97,7 +97,7 @@ def drain(c, index):
 
 
 def replace_seed(c):
-    """Leaves the nodes 1 and 2, whose only seed is gone."""
+    """Leaves the nodes 1 and 2. Their only seed is gone."""
     c.settings["join"] = at(c.cluster_ports[0])
     c.add()
     c.add()

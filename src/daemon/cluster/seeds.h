@@ -44,7 +44,7 @@ void seeds_wait(struct seeds *s, usec_t timeout);
 size_t seeds_get(struct seeds *s, struct addr ret[SEEDS_MAX], bool *ret_news);
 /* True if a known address has this port. */
 bool seeds_have_port(struct seeds *s, uint16_t port);
-/* Counts the entries whose last lookup has failed, or whose first one has not ended. */
+/* Counts the entries that have failed their last lookup, or have not ended their first. */
 unsigned seeds_unresolved(struct seeds *s);
 /* Adds entries and resolves them now.  ERR_INVALID: malformed entry; ERR_RANGE: list too long.
  * An error leaves the list unchanged. */
