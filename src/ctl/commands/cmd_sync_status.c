@@ -119,10 +119,12 @@ answer_explain(struct slice a, struct slice first, char *out, size_t size)
 {
     struct slice skew = stat_rows_find(a, "clock_skew");
     bool refusals = says(a, "clock_refusals", "yes"), pending = says(a, "epoch_pending", "yes");
+    bool joins = says(a, "phase", "joining"); /* it may still load its files */
 
     out[0] = '\0';
-    if (says(a, "isolated", "yes")) {
-        snprintf(out, size, "has not found its cluster: %s (join)",
+    if (says(a, "isolated", "yes") && !(joins && says(a, "seeds", "ok"))) {
+        snprintf(out, size, "%shas not found its cluster: %s (join)",
+                 joins ? "is not ready (joining) and " : "",
                  says(a, "seeds", "unresolved") ? "a seed does not resolve"
                  : says(a, "seeds", "stale")    ? "no seed answers as a member"
                                                 : "it or its peers reach too few of their seeds");

@@ -359,7 +359,7 @@ cluster_io_new(const struct cluster_io_config *config, struct cluster_io **ret,
     g->config = *config;
     g->settings = config->node->settings;
     g->first_join = hash_bytes(g->join, strlen(settings_text(g->settings, SETTING_join, g->join)));
-    config->node->seeds = g->join[0] != '\0' ? JOIN_UNRESOLVED : JOIN_NONE;
+    config->node->seeds = g->join[0] != '\0' ? JOIN_OK : JOIN_NONE; /* judged after recovery */
     g->views.node = config->node;
     pthread_mutex_init(&g->lock, NULL);
     e = watchers_init(g) == ERR_OK ? ERR_OK : err_set(d, ERR_NOMEM, "out of file descriptors");
