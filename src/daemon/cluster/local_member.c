@@ -19,14 +19,14 @@ static bool
 address_by_seeds(const struct local_member_config *c, struct addr *ret)
 {
     struct addr addr[SEEDS_MAX];
-    bool news, found = false;
+    bool found = false;
     size_t count;
 
     if (c->seeds == NULL) {
         return false;
     }
     seeds_wait(c->seeds, ADDRESS_WAIT);
-    count = seeds_get(c->seeds, addr, &news);
+    count = seeds_get(c->seeds, addr, NULL);
     for (size_t i = 0; i < count; i++) {
         struct addr a;
 
