@@ -166,7 +166,7 @@ def plant(gateway, node):
     with node.conn() as conn:
         conn.ask(login(b"planted", b"shop"))
         conn.ask(b"get planted-refused:1\r\n")
-    lists = b"apps", b"hotkeys", b"slow", b"prefixes", b"pools"
+    lists = b"apps", b"hotkeys", b"slow", b"prefixes", b"pools", b"findings"
     return all(b"planted" in node.once(b"stats %s\r\n" % name) for name in lists)
 
 

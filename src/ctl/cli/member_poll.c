@@ -42,13 +42,22 @@ commands_ask(const struct member_poll *p, struct text_client *l, struct member_r
     return e;
 }
 
-/* The server asks a member only directly, never through a third node. */
+/* True if a member is alive, but the server is a node that has no direct link to it. */
+static bool
+member_is_cut_off(const struct member_poll *p, const struct listed_member *m)
+{
+    struct slice link = member_list_value(m, "link");
+
+    return slice_is(link, "relayed") || (slice_is(link, "down") && slice_is(m->state, "alive") &&
+                                         !slice_is(stat_rows_find(p->cluster, "gateway"), "yes"));
+}
+
 static bool
 server_asks(const struct member_poll *p, const struct member_reply *r)
 {
     return !p->ask && !r->is_self && !r->is_skipped && !r->is_refused &&
            slice_is(stat_rows_find(p->cluster, "asks_members"), "yes") &&
-           !slice_is(member_list_value(&r->member, "link"), "relayed");
+           !member_is_cut_off(p, &r->member);
 }
 
 /* Reads the reply to one "stats member".  Fails only if the link does. */
@@ -83,9 +92,9 @@ server_fetch(const struct member_poll *p, struct err_detail *d)
     err_t e = ERR_OK;
 
     for (const struct member_reply *r = p->reply; !e && r < p->reply + p->count; r++) {
-        if (server_asks(p, r) && !buf_printf(&lines, "stats member %.*s %s\r\n",
-                                             (int)r->member.id.len, r->member.id.ptr,
-                                             commands_of(p, r))) {
+        if (server_asks(p, r) &&
+            !buf_printf(&lines, "stats member %.*s %s\r\n", (int)r->member.id.len, r->member.id.ptr,
+                        commands_of(p, r))) {
             e = err_set(d, ERR_NOMEM, "out of memory");
         }
     }
