@@ -1,0 +1,389 @@
+#!/usr/bin/python3
+"""Causes each finding, sees it in "status", in /metrics and in a browser, and sees it go."""
+
+import itertools
+import os
+import pathlib
+import resource
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import flashing  # noqa: E402
+import pauses  # noqa: E402
+import tap  # noqa: E402
+import verdicts  # noqa: E402
+from certs import Authority  # noqa: E402
+from changes import set_all, succeed  # noqa: E402
+from cluster import CTL, Cluster, Node, free_ports, poll  # noqa: E402
+from machines import Machines, records, write  # noqa: E402
+from verdicts import HTTP, check, repeating, shows, status  # noqa: E402
+
+# The findings that other tests cause.
+ELSEWHERE = {
+    "t/release/findings_release.py": "older_release versions_differ tenants_ignored settings_held",
+    "t/soak/findings.py": "out_of_sync few_hits_survive evicts_early commands_slow",
+    # These last a moment, or need a fault that no test can hold steady.
+    "t/unit/findings": "suspected quorum_waits quorum_unconfirmed rings_differ flash_slow unknown",
+}
+NAMED = {"node_id": "n%d", "http": "127.0.0.1:0"}
+NUMBERS = itertools.count()
+TOP = tempfile.TemporaryDirectory(prefix="magpie-t-")
+
+
+def path(text=None):
+    """A new path, with a file if there is a text."""
+    new = pathlib.Path(TOP.name, str(next(NUMBERS)))
+    if text is not None:
+        new.write_text(text)
+    return new
+
+
+def new_keys():
+    keys = path()
+    subprocess.run([CTL, "keys", "new", keys], check=True, capture_output=True)
+    return keys
+
+
+def fill(node, prefix, count, size=20000):
+    write(node, records(b"%s%d" % (prefix, next(NUMBERS)), count, os.urandom(size)))
+
+
+def limit_files(node, size):
+    resource.prlimit(node.pid, resource.RLIMIT_FSIZE, (size, resource.RLIM_INFINITY))
+
+
+def lines(server, name):
+    return [one["text"] for one in status(server)["findings"] if one["name"] == name]
+
+
+# -- single nodes --------------------------------------------------------------------------------
+
+
+def memory_and_connections():
+    with Node(0, HTTP, "-M", "-m", 8, "-c", 60) as node:
+        with repeating(lambda: fill(node, b"k", 100), 0.5):
+            shows(node, "no_memory full")
+        succeed(node, "config", "set", "memory_limit=64m", "evict=yes", "max_items=100")
+        shows(node, "max_items unsaved", gone="no_memory full")
+        succeed(node, "config", "set", "memory_limit=8m", "evict=no", "max_items=0")
+
+        def crowd():
+            held = [node.socket() for _ in range(70)]
+            poll(lambda: "max_connections" in verdicts.in_metrics(node))
+            for sock in held:
+                sock.close()
+        with repeating(crowd, 2):
+            shows(node, "max_connections", gone="max_items unsaved")
+        shows(node, gone="max_connections")
+
+
+def settings_that_do_not_fit():
+    memory, conf = path(), path("")
+    with Node(0, HTTP, "-e", memory, "--config", conf, "-o", "hot_lru_pct=10") as node:
+        succeed(node, "config", "set", "memory_limit=32m")
+        conf.write_text("wrong\n")
+        shows(node, "memory_file_resized file_not_loaded doubtful_setting")
+        succeed(node, "config", "set", "memory_limit=64m", "hot_lru_pct=40")
+        conf.write_text("# right\n")
+        shows(node, gone="memory_file_resized file_not_loaded doubtful_setting")
+    all_mib = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 20
+    with Node(0, HTTP, "-m", 2 * all_mib) as node:
+        shows(node, "memory_exceeds")
+        succeed(node, "config", "set", "memory_limit=64m")
+        shows(node, gone="memory_exceeds")
+    folder = path()
+    with Node(0, HTTP, "-e", folder / "items") as node:
+        shows(node, "memory_file")
+    folder.mkdir()
+    with Node(0, HTTP, "-e", folder / "items") as node:
+        shows(node, gone="memory_file")
+
+
+def certificates():
+    authority, both, port = Authority(), path(), free_ports(1)[0]
+
+    def issue(days):
+        shutil.copy(authority.issue("node", days=days, age=80).both, both)
+    issue(-1)
+    with Node(0, "--http=notls:127.0.0.1:0", "-l", f"127.0.0.1,btls:127.0.0.1:{port}",
+              f"--tls-cert={both}") as node:
+        shows(node, "certificate_ended")
+        issue(10)
+        shows(node, "certificate_ends", gone="certificate_ended")
+        issue(20)
+        shows(node, gone="certificate_ends")
+
+
+def disk():
+    with Machines(1, disks=True, on_disk_error="readonly", **NAMED) as c:
+        fill(c.node(0), b"k", 100)
+        c.leave(0)
+        c.set_disk(0, "stalls")
+        node = c.restart(0)
+        shows(node, "recovering joining")
+        c.set_disk(0, "runs")
+        shows(node, gone="recovering joining")
+        c.set_disk(0, "writes fail")
+        fill(node, b"k", 1)
+        shows(node, "disk_failed disk_read_only")
+        c.set_disk(0, "runs")
+        shows(node, gone="disk_failed disk_read_only")
+    data = path()
+    with Node(0, HTTP, f"--data-dir={data}") as node:
+        fill(node, b"k", 1)
+    (data / "current").rename(data / "behind")
+    with Node(0, HTTP, f"--data-dir={data}") as node:
+        limit_files(node, 65536)
+        fill(node, b"k", 1, 900000)
+        shows(node, "files_aside disk_behind")
+        limit_files(node, resource.RLIM_INFINITY)
+        for folder in data.glob("aside*"):
+            shutil.rmtree(folder)
+        shows(node, gone="files_aside disk_behind")
+
+
+def flash():
+    def start(size, *options):
+        return Node(0, HTTP, "-m", 8, f"--flash-path={path()}:{size}", *options)
+
+    with start("16m") as small, start("64m") as large, start("32m", "-m", 16) as failing, \
+            start("64m", "--flash-write-rate=200k") as slow:
+        def load():
+            for node in small, slow:
+                fill(node, b"k", 5, len(flashing.VALUE))
+            with large.conn() as conn:
+                flashing.store(conn, 2000, os.urandom(100))
+        causes = (small, "flash_full"), (large, "flash_memory"), (slow, "flash_write_rate")
+        with repeating(load):
+            for node, name in causes:
+                shows(node, name)
+        succeed(failing, "config", "set", "item_size_max=8m")
+        with repeating(lambda: fill(failing, b"k", 50)):
+            limit_files(failing, 65536)
+            shows(failing, "flash_failing flash_region")
+            limit_files(failing, resource.RLIM_INFINITY)
+            succeed(failing, "config", "set", "item_size_max=1m")
+            shows(failing, gone="flash_failing flash_region")
+        for node, name in causes:
+            shows(node, gone=name)
+
+
+# -- tenants, pools and gateways -----------------------------------------------------------------
+
+
+def tenants():
+    good = "wiki prefix=wiki: prefix=WANCache: users=wiki\nshop prefix=shop: users=shop\n"
+    pools = path("wiki prefix=wiki: users=wiki\nlocks prefix=wiki:lock:\n")
+    with Cluster(2, pools_file=pools, **NAMED) as c, c.gateway("--node-id=open") as anybody, \
+            c.gateway(HTTP, "--node-id=web", "--tenant=wiki") as wiki, \
+            c.gateway("--tenant=shop") as shop:
+        node = c.node(0)
+        names = "tenant_refused errors tenant_unnamed pool_without_tenants gateway_unrestricted"
+        with repeating(lambda: fill(wiki, b"WANCache:wiki:", 10, 1)):
+            shows(node, names + " node_unrestricted")
+            shows(wiki, "tenant_refused errors")
+            said = [lines(server, "tenant_refused") for server in (node, anybody, wiki, shop)]
+            check(said[0][0].startswith("gateway web: commands of the tenant wiki") and
+                  '"WANCache:wiki:"' in said[0][0], "it names gateway, tenant and prefix", said)
+            check(said[1:] == [said[0], said[0], []], "only another tenant does not see it", said)
+            pools.write_text(good)
+            with pauses.stopped(shop):
+                shows(node, "gateway_silent")
+            anybody.stop()
+            shows(node, gone=names + " gateway_silent")
+        pools.write_text("wiki prefix=wiki:\n")
+        shows(node, gone="node_unrestricted")
+
+
+def pools_and_prefixes():
+    line = "sessions prefix=s: level=all"
+    pools = path(line + "\n")
+    with Cluster(2, "-m", 16, pools_file=pools, **NAMED) as c, c.gateway(HTTP) as gateway:
+        node = c.node(0)
+
+        def load():
+            fill(node, b"img:", 100)
+            fill(node, b"page:", 50, 2000)
+            node.once(b"get %s\r\n" % b" ".join(b"page:%d" % i for i in range(100)))
+        with repeating(load):
+            shows(gateway, "pool_unused prefix_floods prefix_wasted")
+        fill(node, b"s:", 2000)
+        shows(node, "pool_unreserved", gone="pool_unused prefix_floods prefix_wasted")
+        pools.write_text(line + " reserve=1g\n")
+        shows(node, "pool_too_small reserves_cut", gone="pool_unreserved")
+        pools.write_text(line + " reserve=80%\n")
+        succeed(node, "config", "set", "memory_limit=64m")
+        shows(node, "memory_uneven", gone="reserves_cut")
+        set_all(c, "memory_limit=64m")
+        shows(node, gone="pool_too_small memory_uneven")
+
+
+def encryption():
+    stem, keys = path(), new_keys()
+    for index in "01":
+        shutil.copy(keys, f"{stem}-{index}")
+    pathlib.Path(f"{stem}-1").write_text(keys.read_text() + new_keys().read_text())
+    issued = Authority().issue("node")
+    with Cluster(2, cluster_keys=f"{stem}-%d", **NAMED) as c, \
+            c.gateway(f"--cluster-keys={keys}", "--cluster-encrypt=prefer", "-l",
+                      f"127.0.0.1,btls:127.0.0.1:{free_ports(1)[0]}",
+                      f"--tls-cert={issued.both}") as gateway:
+        shows(c.node(0), "keys_differ encryption_optional unprotected")
+        succeed(gateway, "config", "set", "cluster_encrypt=require")
+        shutil.copy(keys, f"{stem}-1")
+        c.node(1).proc.send_signal(signal.SIGHUP)
+        shows(c.node(0), gone="keys_differ encryption_optional unprotected")
+
+
+# -- clusters ------------------------------------------------------------------------------------
+
+
+def seeds():
+    with Cluster(2, **NAMED) as c:
+        nowhere = f"127.0.0.1:{free_ports(1)[0]}"
+        node = c.node(c.add(join=nowhere))
+        with Node(-1, HTTP, "--weight=0", "--join=" + nowhere) as gateway:
+            shows(node, "isolated")
+            shows(gateway, "gateway_stranded")
+            for server in node, gateway:
+                succeed(server, "config", "set", "join=" + c.seeds(2))
+                shows(server, gone="isolated gateway_stranded")
+        succeed(node, "config", "set", "join=" + nowhere)
+        shows(node, "seeds_stale")
+        succeed(node, "config", "set", f"join=file:{path()}")
+        shows(node, "seeds_unresolved", gone="seeds_stale")
+        succeed(node, "config", "set", "join=" + c.seeds(2))
+        shows(node, gone="seeds_unresolved")
+
+
+def deaths():
+    with Machines(3, disks=True, rereplicate_after="1h", replace_after="1h", **NAMED) as c:
+        node = c.node(0)
+        c.synced()
+        c.kill(2)
+        shows(node, "dead unconfirmed")
+        c.kill(1)
+        shows(node, "no_live_replica no_majority dead_or_cut_off", gone="dead")
+        c.restart(1)
+        c.restart(2)
+        shows(node, "crashed", gone="no_live_replica no_majority dead_or_cut_off unconfirmed")
+        for index in 1, 2:
+            c.leave(index)
+            shows(node, "stopped")
+            c.restart(index)
+            c.synced()
+        shows(node, gone="stopped crashed")
+
+
+def links_and_clocks():
+    with Machines(3, **NAMED) as c:
+        node = c.node(0)
+        c.synced()
+        c.cut([0], [1])
+        shows(node, "link_relayed")
+        c.cut([0, 1], [2], udp=True)
+        shows(node, "unreachable", gone="link_relayed")
+        c.heal()
+        c.synced()
+        c.set_clock(1, 60)
+        shows(node, "clocks_differ", gone="unreachable")
+        c.set_clock(1, 0)
+        shows(node, gone="clocks_differ")
+
+
+def broken_link():
+    with Machines(2, peer_timeout="300ms", **NAMED) as c:
+        node = c.node(0)
+        c.synced()
+        c.cut([0], [1], udp=True)
+        with repeating(lambda: fill(node, b"k", 40, 1)):
+            shows(node, "link_fails unanswered not_checked")
+        c.heal()
+        shows(node, gone="link_fails unanswered not_checked")
+
+
+def slow_node():
+    """Without a replica, the slow node keeps its keys."""
+    with Machines(3, gossip_profile="lan", replicas=1, **NAMED) as c:
+        node = c.node(0)
+        c.synced()
+        with c.throttled(1), repeating(lambda: fill(node, b"k", 10, 1)):
+            shows(node, "slow delayed")
+        set_all(c, "replicas=2")
+        with c.throttled(1):
+            shows(node, "demoted")
+        shows(node, gone="slow demoted delayed", seconds=300)
+
+
+def quorum():
+    with Machines(1, write_level="quorum", replicas=3, **NAMED) as c:
+        shows(c.node(0), "quorum_few_nodes")
+        c.add()
+        shows(c.node(0), "two_nodes quorum_without_disk", gone="quorum_few_nodes")
+        c.add()
+        c.synced()
+        set_all(c, "replicas=2", "rereplicate_after=1h")
+        shows(c.node(0), "two_replicas", gone="two_nodes")
+        c.cut([0, 1], [2])
+        shows(c.node(0), "quorum_few_replicas")
+        shows(c.node(2), "quorum_no_majority")
+        c.heal()
+        shows(c.node(2), gone="quorum_no_majority quorum_few_replicas")
+        c.synced()
+        set_all(c, "replicas=1")
+        c.cut([0, 1], [2])
+        shows(c.node(0), "quorum_orphaned one_replica", gone="two_replicas")
+        c.heal()
+        c.synced()
+        set_all(c, "write_level=one")
+        shows(c.node(0), gone="quorum_orphaned one_replica quorum_without_disk")
+
+
+def zones():
+    with Cluster(2, zone="z%d", write_levels="lock:=quorum", rereplicate_after=0, **NAMED) as c:
+        node = c.node(0)
+        c.add(zone="z1")
+        shows(node, "critical_zone zones_uneven")
+        c.add(zone="z0")
+        c.add(witness="yes")
+        shows(node, "sites_without_disk sites_never_replace", gone="critical_zone zones_uneven")
+        set_all(c, "write_levels=")
+        shows(node, gone="sites_without_disk sites_never_replace")
+
+
+def changes():
+    with Cluster(3, rereplicate_after="1h", **NAMED) as c:
+        node = c.node(0)
+        fill(node, b"k", 2000)
+        succeed(node, "config", "set", "replicas=3")
+        shows(node, "settings_differ cluster_unsaved")
+        succeed(node, "config", "set", "--all", "resync_rate=64k", "replicas=3")
+        shows(node, "settings_change resyncing", gone="settings_differ")
+        c.pause(2)
+        shows(node, "settings_blocked")
+        c.resume(2)
+        poll(lambda: node.cluster()["alive"] == "3")
+        set_all(c, "resync_rate=1g")
+        set_all(c, "replicas=2")
+        shows(node, gone="settings_change settings_blocked resyncing cluster_unsaved")
+        set_all(c, "resync_rate=64k")
+        c.node(2).once(b"cluster drain\r\n")
+        shows(node, "leaving")
+        for index in 0, 1:
+            succeed(c.node(index), "config", "set", "resync_rate=1g")
+        shows(node, gone="leaving")
+
+
+if __name__ == "__main__":
+    if verdicts.run([slow_node, flash, tenants, broken_link, quorum, deaths, links_and_clocks,
+                     changes, seeds, memory_and_connections, encryption, pools_and_prefixes, disk,
+                     zones, certificates, settings_that_do_not_fit], at_once=6):
+        tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
+                "each finding has a scenario")
+    tap.done()
