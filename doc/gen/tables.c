@@ -183,10 +183,11 @@ page_findings(void)
         "Note\n\nNothing fails. A healthy cluster may have notes.",
     };
 
-    page_open("Findings", "For operators: all that `magpiectl status`, the dashboard and the metric "
-                          "`magpie_finding` [report](operations.md#health).");
+    page_open("Findings", "For operators: all that `magpiectl status`, the dashboard and the "
+                          "metric `magpie_finding` [report](operations.md#health).");
     printf("\nA finding appears once its condition has lasted for the time under *after*. Those "
-           "with † need a comparison of the nodes, so only `/metrics?findings=cluster` has them.\n");
+           "with † need a comparison of the nodes, so only `/metrics?findings=cluster` has "
+           "them.\n");
     for (const struct finding_row *f = finding_table; f < finding_table + FINDINGS; f++) {
         if (f == finding_table || f->level != f[-1].level) {
             printf("\n## %s\n", levels[f->level]);
@@ -202,7 +203,8 @@ page_findings(void)
         if (f->level < FINDING_BUSY) {
             printf("%u s | ", f->seconds);
         }
-        printf("%s |\n", *f->alert == '\0' && f->level < FINDING_BUSY ? "MagpieFinding" : f->alert);
+        printf("%s |\n",
+               *f->alert == '\0' && f->level < FINDING_BUSY ? "MagpieFinding" : f->alert);
     }
 }
 
@@ -539,7 +541,7 @@ main(int argc, char **argv)
         void (*print)(void);
     } page[] = {
         { "commands", page_commands }, { "statistics", page_statistics }, { "probes", page_probes },
-        { "settings", page_settings }, { "man", page_man },               { "findings", page_findings },
+        { "settings", page_settings }, { "findings", page_findings }, { "man", page_man },
         { "conf", page_conf },         { "conf-man", page_conf_man },
     };
 

@@ -39,9 +39,9 @@ static bool
 rows_move(struct slice command, struct slice *rest, enum stat_lists_hide hide, struct buf *out)
 {
     bool hides = hide != STAT_LISTS_HIDE_NOTHING;
-    bool is_by_key =
-        hides && (slice_is(command, "stats hotkeys") || slice_is(command, "stats prefixes"));
-    bool hides_prefix = hide == STAT_LISTS_HIDE_ALL && slice_is(command, "stats findings");
+    bool hides_prefix = hide == STAT_LISTS_HIDE_ALL;
+    bool is_by_key = (hides && slice_is(command, "stats hotkeys")) ||
+                     (hides_prefix && slice_is(command, "stats prefixes"));
     bool ok = true;
 
     for (struct slice row = *rest, name, value; ok && stat_rows_next(rest, &name, &value);
@@ -49,7 +49,8 @@ rows_move(struct slice command, struct slice *rest, enum stat_lists_hide hide, s
         struct slice field = name;
 
         (void)part_take(&field, ':');
-        if ((is_by_key && field.len > 0) || (hides_prefix && slice_is(field, "prefix"))) {
+        if ((is_by_key && field.len > 0) || (hides_prefix && slice_is(field, "prefix")) ||
+            (hides && slice_is(field, "largest"))) {
             continue;
         }
         if ((hides && slice_is(field, "key")) || (is_by_key && slice_is(name, "hidden"))) {

@@ -11,8 +11,8 @@
 
 enum stat_lists_hide {
     STAT_LISTS_HIDE_NOTHING,
-    STAT_LISTS_HIDE_KEYS, /* as -X does, but a finding keeps its prefix */
-    STAT_LISTS_HIDE_ALL,
+    STAT_LISTS_HIDE_KEYS, /* but not their prefixes */
+    STAT_LISTS_HIDE_ALL,  /* as -X does */
 };
 
 /* Takes the next command off *commands. */

@@ -278,6 +278,7 @@ static void
 node_check(struct finding_list *l, const struct survey *s)
 {
     enum finding_id quorum = cluster_rules_quorum(s->head);
+    bool is_joining = stat_rows_says(s->head, "phase", "joining");
     double skew = stat_rows_number(s->head, "clock_skew");
     char time[DURATION_MAX];
 
@@ -292,8 +293,9 @@ node_check(struct finding_list *l, const struct survey *s)
     /* A node that is away has other keys until it is back. */
     finding_list_add_if(l, FINDING_keys_differ,
                         s->away == 0 && stat_rows_number(s->head, "keys_behind") > 0);
-    finding_list_add_if(l, FINDING_isolated, stat_rows_says(s->head, "isolated", "yes"));
-    finding_list_add_if(l, FINDING_joining, stat_rows_says(s->head, "phase", "joining"));
+    finding_list_add_if(l, FINDING_isolated,
+                        !is_joining && stat_rows_says(s->head, "isolated", "yes"));
+    finding_list_add_if(l, FINDING_joining, is_joining);
     finding_list_add_if(l, FINDING_resyncing, stat_rows_says(s->head, "copying", "yes"));
     finding_list_add_if(l, FINDING_versions_differ, s->has_other_release);
     finding_list_add_if(l, FINDING_two_replicas,

@@ -126,8 +126,7 @@ older_releases_are_admitted(const struct membership *c)
     size_t i = 1;
 
     for (; swim_member_at(c->swim, i, &m); i++) {
-        if (!member_can(m.info, CAN_IDENTITY) && m.state != MEMBER_LEFT &&
-            m.info->addr.port != 0) {
+        if (!member_can(m.info, CAN_IDENTITY) && m.state != MEMBER_LEFT && m.info->addr.port != 0) {
             return true;
         }
     }

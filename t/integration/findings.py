@@ -69,9 +69,9 @@ def memory_and_connections():
     with Node(0, HTTP, "-M", "-m", 8, "-c", 60) as node:
         with repeating(lambda: fill(node, b"k", 100), 0.5):
             shows(node, "no_memory full")
-        succeed(node, "config", "set", "memory_limit=64m", "evict=yes", "max_items=100")
+        succeed(node, "config", "set", "memory_limit=64m", "max_items=100")
         shows(node, "max_items unsaved", gone="no_memory full")
-        succeed(node, "config", "set", "memory_limit=8m", "evict=no", "max_items=0")
+        succeed(node, "config", "set", "memory_limit=8m", "max_items=0")
 
         def crowd():
             held = [node.socket() for _ in range(70)]
@@ -93,7 +93,7 @@ def settings_that_do_not_fit():
         conf.write_text("# right\n")
         shows(node, gone="memory_file_resized file_not_loaded doubtful_setting")
     all_mib = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 20
-    with Node(0, HTTP, "-m", 2 * all_mib) as node:
+    with Node(0, HTTP, "-m", all_mib) as node:
         shows(node, "memory_exceeds")
         succeed(node, "config", "set", "memory_limit=64m")
         shows(node, gone="memory_exceeds")
@@ -235,9 +235,9 @@ def encryption():
                       f"127.0.0.1,btls:127.0.0.1:{free_ports(1)[0]}",
                       f"--tls-cert={issued.both}") as gateway:
         shows(c.node(0), "keys_differ encryption_optional unprotected")
-        succeed(gateway, "config", "set", "cluster_encrypt=require")
         shutil.copy(keys, f"{stem}-1")
         c.node(1).proc.send_signal(signal.SIGHUP)
+        poll(lambda: gateway.ctl("config", "set", "cluster_encrypt=require")[0] == 0)
         shows(c.node(0), gone="keys_differ encryption_optional unprotected")
 
 
@@ -328,7 +328,7 @@ def quorum():
         shows(c.node(0), "two_nodes quorum_without_disk", gone="quorum_few_nodes")
         c.add()
         c.synced()
-        set_all(c, "replicas=2", "rereplicate_after=1h")
+        set_all(c, "replicas=2", "rereplicate_after=0")
         shows(c.node(0), "two_replicas", gone="two_nodes")
         c.cut([0, 1], [2])
         shows(c.node(0), "quorum_few_replicas")

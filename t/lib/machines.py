@@ -20,6 +20,7 @@ from cluster import AGREE, Cluster, poll, states
 from server import PROGRAM, NotStarted, wait_until
 
 _folder = tempfile.TemporaryDirectory(prefix="magpie-t-")
+_compiling = threading.Lock()
 _CLOCK = struct.Struct("=q")  # in front of one byte for each port
 # enum disk of machine.c
 _DISKS = ("runs", "stalls", "reads once", "writes slowly", "writes stall", "writes fail")
@@ -27,10 +28,11 @@ _DISKS = ("runs", "stalls", "reads once", "writes slowly", "writes stall", "writ
 
 def _library():
     path = os.path.join(_folder.name, "machine.so")
-    if not os.path.exists(path):
-        compiler = shutil.which("cc") or tap.skip_all("cc is not installed")
-        source = os.path.join(os.path.dirname(os.path.abspath(__file__)), "machine.c")
-        subprocess.run([compiler, "-shared", "-fPIC", "-o", path, source, "-ldl"], check=True)
+    with _compiling:
+        if not os.path.exists(path):
+            compiler = shutil.which("cc") or tap.skip_all("cc is not installed")
+            source = os.path.join(os.path.dirname(os.path.abspath(__file__)), "machine.c")
+            subprocess.run([compiler, "-shared", "-fPIC", "-o", path, source, "-ldl"], check=True)
     return path
 
 

@@ -144,7 +144,7 @@ def clients_gain_no_right():
             "the same holds for HTTP",
         )
         rows = node.once(member_line(other, "stats prefixes") + b"mn\r\n")
-        tap.ok(b"secret" not in rows and rows.endswith(END + b"MN\r\n"), "keys are left out", rows)
+        tap.ok(b"largest" not in rows and rows.endswith(END + b"MN\r\n"), "keys are left out", rows)
         refused = "", "stats reset", "stats cachedump 1 0", "stats detail dump", "stats hotkeys"
         refused += "stats,flush_all", "stats,stats", "stats,,stats ring", "stats\rflush_all"
         for commands in refused:

@@ -131,8 +131,7 @@ connections_count(const struct node *n)
 static bool
 node_takes_apps(const struct view *v, unsigned i)
 {
-    return i != VIEW_NO_NODE && i != v->self &&
-           member_can(&v->node[i].info, CAN_APP_REPORTS);
+    return i != VIEW_NO_NODE && i != v->self && member_can(&v->node[i].info, CAN_APP_REPORTS);
 }
 
 /* Writes the report about applications if the link's node takes it. Returns its length. */

@@ -11,6 +11,7 @@
 #include "node/peer/link_gateway.h"
 #include "node/stats/refused_tenants.h"
 #include "node/stats/setup_findings.h"
+#include "node/stats/stats.h"
 
 #include <stdlib.h>
 

@@ -7,7 +7,7 @@
  * A worker's thread, unless noted.  Tested in t/integration/findings.py.
  */
 #pragma once
-#include "node/stats/stats.h"
+#include "node/core/worker.h"
 
 #define OWN_FINDINGS_EVERY (2 * USEC_PER_SEC)
 
@@ -19,5 +19,3 @@ void own_findings_note_refusal(const struct worker *w, struct slice tenant, stru
 /* Calls log() for each finding with FINDING_IS_LOGGED that has begun.  Overwrites w->blob.
  * Worker 0, after a change of the settings, and every OWN_FINDINGS_EVERY unless it sleeps. */
 void own_findings_review(struct worker *w, void (*log)(const char *text));
-/* The rows of "stats findings".  Text protocol only. */
-void own_findings_emit(struct stats_sink *s);

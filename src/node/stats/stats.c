@@ -6,7 +6,6 @@
 #include "node/core/latency.h"
 #include "node/stats/history.h"
 #include "node/stats/metadump.h"
-#include "node/stats/own_findings.h"
 #include "node/stats/prefix_traffic.h"
 #include "node/stats/stats_prefix.h"
 #include "node/stats/sync_verdict.h"

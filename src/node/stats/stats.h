@@ -71,6 +71,9 @@ MUST_CHECK bool stats_survey_step(struct worker *w, const struct tenant *tenant,
 void stats_settings_emit(struct stats_sink *s);
 void stats_metrics_emit(struct stats_sink *s);
 
+/* The rows of "stats findings".  Text protocol only. */
+void own_findings_emit(struct stats_sink *s);
+
 /* The rows of "stats sizing". */
 void stats_sizing_emit(struct stats_sink *s);
 
