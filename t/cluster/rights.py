@@ -75,6 +75,7 @@ HTTP = [
     "r GET /get/@", "r GET /get?key=@", "r GET /explain/@", "r GET /explain?key=@",
     'w PUT /put {"key":"@","value":"8"}', "w POST /set?key=@ 8", "w DELETE /delete/@",
     "w DELETE /delete?key=@", "w DELETE /keys?prefix=@", "+ HEAD /events",
+    "+ GET /findings",
     *("+ GET /" + path for path in ("where/", "where?key=a", "cluster", "ring", "stats", "prefixes",
                                     "health", "health/ready", "health/live", "metrics",
                                     "pools", "openapi.json", "")),
@@ -182,7 +183,9 @@ def listings(user, admin):
     said.update({name: str(user.http("GET", "/stats?node=all&of=" + name)).encode()
                  for name in groups})
     said.update({path: str(user.http("GET", path)).encode()
-                 for path in ("/prefixes", "/pools", "/metrics")})
+                 for path in ("/prefixes", "/pools", "/metrics", "/findings")})
+    for what in "stats findings", "findings", "/findings":  # it has asked for these itself
+        said[what] = re.sub(rb'prefix \\*"(shop:)?secret:', b"", said[what])
     tap.is_({what: reply for what, reply in said.items()
              if re.search(rb"secret(?!(:|%3A)open)|bank|access denied", reply)}, {}, "no others")
     own = ["/prefixes", "/pools", "scan_keys 0 10000", *(lists if admin.index == 9 else ())]

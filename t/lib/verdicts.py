@@ -20,7 +20,7 @@ from web import ask, port_of
 HTTP = "--http=127.0.0.1:0"
 TABLE = pathlib.Path(__file__).resolve().parents[2] / "src/types/findings.def"
 SOURCE = dict(re.findall(r'(?m)^FINDING\((\w+), \w+, "[^"]*", (\w+)', TABLE.read_text()))
-SHOWN = ("document.querySelector('#seen')?.innerText && location.search === '?%d' && "
+SHOWN = ("document.querySelector('#seen')?.innerText.includes(':') && location.search === '?%d' && "
          "{names: [...document.querySelectorAll('#verdict .what')].map((line) => line.title)}")
 
 seen = set()

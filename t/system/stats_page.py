@@ -19,13 +19,15 @@ from server import Server, program_exists, wait_until  # noqa: E402
 
 PLACEHOLDERS = {"ID": "[0-9a-f]{16}", "N": r"\d+", "COMMAND": r"\w+", "BOUND": '[^"]+',
                 "NAME": '[^"]+', "VERSION": r"[\d.]+", "CAUSE": r"\w+", "POOL": r"[\w.]+",
+                "LEVEL": r"\w+", "SUBJECT": ".*", "NAMES": '[^"]+', "ALERT": r"[\w ]*",
                 "KIND": "(get|store|delete|arith|touch|other|forwarded)"}
 GROUPS = ("", "cluster", "ring", "peers", "persist", "latency", "hotkeys", "items", "slabs",
           "sizes", "conns", "settings", "node", "history", "compression", "flash", "prefixes",
           "clients", "slow", "sizing", "apps", "totals", "pools", "extstore")
 NEED_TLS = {"ssl_new_sessions", "ssl_handshake_errors", "ssl_proto_errors",
             "time_since_server_cert_refresh"}
-NEED_FAULT = {"problem", "critical_zone"}  # t/cluster/gateways.py, t/scenarios/sites.py
+NEED_FAULT = {  # t/integration/findings.py
+    "problem", "critical_zone", "ID:crashes", "ID:last_crash", "certificate_ends"}
 NEED_GATEWAY_OR_DELAY = {  # t/cluster/apps.py
     "client_N:address", "client_N:via", "client_N:rate", "client_N:byte_rate", "delay_N:name",
     "delay_N:cause", "delay_N:longest_us", 'magpie_app_delay_seconds{peer="NAME",cause="CAUSE"}'}

@@ -327,8 +327,10 @@ own_findings_emit(struct stats_sink *s)
     const struct settings *set = w->node->settings;
     bool is_member = w->view != NULL && !w->view->is_gateway;
     char name[CLUSTER_NAME_MAX];
+    char level[16];
     struct finding_list l = findings_decide(w, name);
 
+    (void)settings_print(set, &setting_table[SETTING_write_level], level, sizeof level);
     gateways_add(&l, w);
     secrets_hide(&l, s);
     s->failed = !finding_list_finish(&l);
