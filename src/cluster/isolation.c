@@ -41,9 +41,9 @@ member_at(const struct isolation *s, const struct view *v, const struct addr *ad
     return VIEW_NO_NODE;
 }
 
-/* True if this node and the live members among its seeds outnumber the other seeds. */
+/* True if this node and the members among its seeds outnumber the other seeds. */
 static bool
-seeds_suffice(const struct isolation *s, const struct view *v)
+seeds_suffice(const struct isolation *s, const struct view *v, bool needs_live)
 {
     uint16_t at[sizeof s->seed / sizeof *s->seed];
     unsigned reached = 1;
@@ -53,7 +53,7 @@ seeds_suffice(const struct isolation *s, const struct view *v)
     for (size_t i = 0; i < s->seed_count; i++) {
         size_t first = 0;
 
-        at[i] = member_at(s, v, &s->seed[i], true);
+        at[i] = member_at(s, v, &s->seed[i], needs_live);
         while (at[first] != at[i]) {
             first++;
         }
@@ -87,26 +87,51 @@ isolation_next(const struct isolation *s, const struct view *v)
         }
         all_suffice &= n->info.search == SEARCH_MAJORITY;
     }
-    if (2 * back <= s->former_count && !seeds_suffice(s, v)) {
+    if (2 * back <= s->former_count && !seeds_suffice(s, v, true)) {
         return SEARCH_MINORITY;
     }
     return all_suffice ? SEARCH_DONE : SEARCH_MAJORITY;
 }
 
+/* True if this node is alone, or another member has the same seeds. */
+static bool
+seeds_are_shared(const struct view *v)
+{
+    uint64_t own = v->node[v->self].info.features >> CLUSTER_SEEDS_SHIFT;
+    bool is_alone = true;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        if (i != v->self && v->node[i].state < MEMBER_DEAD) {
+            uint64_t theirs = v->node[i].info.features >> CLUSTER_SEEDS_SHIFT;
+
+            if (theirs == own || theirs == CLUSTER_SEEDS_UNKNOWN) {
+                return true;
+            }
+            is_alone = false;
+        }
+    }
+    return is_alone;
+}
+
 enum cluster_join
 isolation_judge_seeds(const struct isolation *s, const struct view *v)
 {
+    bool names_other = false;
+
     if (s->unresolved > 0) {
         return JOIN_UNRESOLVED;
     }
     for (size_t i = 0; i < s->seed_count; i++) {
         uint16_t at = member_at(s, v, &s->seed[i], false);
 
-        if (at != VIEW_NO_NODE && at != v->self) {
-            return JOIN_OK;
-        }
+        names_other |= at != VIEW_NO_NODE && at != v->self;
     }
-    return seeds_suffice(s, v) ? JOIN_OK : JOIN_STALE; /* it may be its only seed */
+    if (v->is_gateway) {
+        return names_other ? JOIN_OK : JOIN_STALE;
+    }
+    /* A node that is its only seed depends on the calls of others. */
+    return seeds_suffice(s, v, false) && (names_other || seeds_are_shared(v)) ? JOIN_OK
+                                                                              : JOIN_STALE;
 }
 
 bool

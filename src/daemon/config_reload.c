@@ -171,8 +171,9 @@ row_explain(const struct config_reload *r, const struct node *n, size_t i)
     }
 }
 
+/* Tells the workers which values are unsaved or doubtful. */
 static void
-unsaved_mark(const struct config_reload *r, struct node *n)
+doubts_publish(const struct config_reload *r, struct node *n)
 {
     const struct settings *asked = node_config_begin(n);
 
@@ -181,6 +182,9 @@ unsaved_mark(const struct config_reload *r, struct node *n)
             n->config.unsaved[i] = asked->given[i] == SETTINGS_FROM_LIVE &&
                                    !settings_equal(asked, &r->last, &setting_table[i]);
         }
+    }
+    for (unsigned i = 0; i < sizeof n->config.warning / sizeof *n->config.warning; i++) {
+        n->config.warning[i] = settings_warning(asked, i);
     }
     node_config_end(n);
 }
@@ -202,7 +206,7 @@ config_reload_run(struct config_reload *r, struct node *n, struct err_detail *d)
     }
     if (!e) {
         r->last = r->next;
-        unsaved_mark(r, n);
+        doubts_publish(r, n);
         for (size_t i = 0; i < setting_count; i++) {
             row_explain(r, n, i);
         }
@@ -244,7 +248,7 @@ note_log(const struct node *n, const struct node_config_note *note)
 }
 
 void
-config_reload_warn(struct config_reload *r, const struct node *n)
+config_reload_warn(struct config_reload *r, struct node *n)
 {
     const struct settings *s = n->settings;
     bool is_wanted = SETTINGS_LIVE(s->given[SETTING_compression]) &&
@@ -259,6 +263,7 @@ config_reload_warn(struct config_reload *r, const struct node *n)
         log_line(LOG_LEVEL_WARNING, "warning: compression=auto has no effect: %s", obstacle);
     }
     r->obstacle = obstacle;
+    doubts_publish(r, n);
 }
 
 bool
@@ -279,7 +284,6 @@ config_reload_log(struct config_reload *r, struct node *n, usec_t now)
     }
     if (has_notes || count > 0) {
         config_reload_warn(r, n);
-        unsaved_mark(r, n);
     }
     if (r->missed > 0 && now >= r->missed_next) {
         log_line(LOG_LEVEL_WARNING, "settings: %llu changes came too fast to be logged",

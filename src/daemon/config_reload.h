@@ -27,6 +27,6 @@ MUST_CHECK err_t config_reload_run(struct config_reload *r, struct node *n, stru
 bool config_reload_log(struct config_reload *r, struct node *n, usec_t now);
 /* Warns if compression=auto was given but cannot work, once for each cause.  config_reload_log()
  * does that too. */
-void config_reload_warn(struct config_reload *r, const struct node *n);
+void config_reload_warn(struct config_reload *r, struct node *n);
 /* True if a count of unlogged changes is due: call config_reload_log() again in a second. */
 bool config_reload_has_missed(const struct config_reload *r);

@@ -15,13 +15,15 @@ struct survey {
     struct slice head; /* the rows before the first member */
     struct slice release;
     bool has_other_release;
-    bool has_rollout; /* a member does not serve, or has no zone */
+    bool has_rollout; /* a member does not serve */
+    bool lacks_zone;  /* of a member */
     unsigned away;    /* members that are down, and still have keys */
     char voters[128]; /* those that are not alive */
-    unsigned zones;
+    unsigned zones, zones_away;
     struct {
         struct slice name;
         double weight;
+        unsigned away;
     } zone[ZONES_MAX];
 };
 
@@ -101,6 +103,9 @@ cluster_rules_add_crash(struct finding_list *l, struct slice node, struct slice 
 static void
 member_check_link(struct finding_list *l, const struct listed_member *m, enum sync_fault fault)
 {
+    if (l->is_gateway && fault == SYNC_FAULT_SILENT) {
+        return; /* a gateway pings seldom; a link that stays silent goes down */
+    }
     if (fault == SYNC_FAULT_RELAYED) {
         finding_list_add(l, FINDING_link_relayed, 0, "%.*s", FINDING_LIST_ARG(m->name));
     } else if (sync_fault_phrase(fault) != NULL) {
@@ -177,33 +182,50 @@ member_check(struct finding_list *l, const struct listed_member *m, struct slice
 /* -- all members ------------------------------------------------------------------------------- */
 
 static void
+survey_add_zone(struct survey *s, const struct listed_member *m)
+{
+    struct slice zone = member_list_value(m, "zone");
+    unsigned i = 0;
+
+    while (i < s->zones && !slice_eq(s->zone[i].name, zone)) {
+        i++;
+    }
+    s->has_rollout |= !member_says(m, "acts", "yes");
+    s->lacks_zone |= i == ZONES_MAX || !is_said(zone);
+    if (!s->lacks_zone) {
+        s->zones += i == s->zones;
+        s->zone[i].name = zone;
+        s->zone[i].weight += stat_rows_real(member_list_value(m, "weight"));
+        s->zones_away += member_is_away(m) && s->zone[i].away++ == 0;
+    }
+}
+
+/* The replicas of a key are in as many zones as possible. */
+static bool
+survey_has_lost_keys(const struct survey *s)
+{
+    double replicas = stat_rows_number(s->head, "replicas");
+
+    return s->away >= replicas &&
+           (s->lacks_zone || s->zones_away >= replicas || s->zones_away == s->zones);
+}
+
+static void
 survey_add(struct survey *s, const struct listed_member *m)
 {
     struct slice release = member_list_value(m, "magpie_version");
-    struct slice zone = member_list_value(m, "zone");
-    unsigned i = 0;
 
     s->away += member_is_away(m);
     if (!slice_is(m->state, "alive") && member_says(m, "voter", "yes")) {
         finding_list_append(s->voters, sizeof s->voters, slice_of(", ", s->voters[0] ? 2 : 0));
         finding_list_append(s->voters, sizeof s->voters, m->name);
     }
-    if (member_list_is_down(m)) {
-        return;
+    if (!member_list_is_down(m)) {
+        s->has_other_release |= s->release.ptr != NULL && !slice_eq(s->release, release);
+        s->release = release;
     }
-    s->has_other_release |= s->release.ptr != NULL && !slice_eq(s->release, release);
-    s->release = release;
-    if (member_list_is_witness(m)) {
-        return;
-    }
-    while (i < s->zones && !slice_eq(s->zone[i].name, zone)) {
-        i++;
-    }
-    s->has_rollout |= i == ZONES_MAX || !is_said(zone) || !member_says(m, "acts", "yes");
-    if (!s->has_rollout) {
-        s->zones += i == s->zones;
-        s->zone[i].name = zone;
-        s->zone[i].weight += stat_rows_real(member_list_value(m, "weight"));
+    if (!member_list_is_witness(m) && (!member_list_is_down(m) || member_is_away(m))) {
+        survey_add_zone(s, m);
     }
 }
 
@@ -213,20 +235,23 @@ zones_check(struct finding_list *l, const struct survey *s)
 {
     struct slice critical = stat_rows_find(s->head, "critical_zone");
     double replicas = stat_rows_number(s->head, "replicas");
+    bool is_whole = stat_rows_says(s->head, "dead", "0");
+    const char *detail = is_whole ? "" : ", and the missing nodes must return";
     double total = 0;
     unsigned most = 0;
 
     if (slice_is(critical, "-")) {
-        finding_list_add(l, FINDING_critical_zone, 0, "the nodes without a zone");
+        finding_list_add(l, FINDING_critical_zone, 0, "the nodes without a zone\t%s", detail);
     } else if (critical.len > 0) {
-        finding_list_add(l, FINDING_critical_zone, 0, "zone %.*s", FINDING_LIST_ARG(critical));
+        finding_list_add(l, FINDING_critical_zone, 0, "zone %.*s\t%s", FINDING_LIST_ARG(critical),
+                         detail);
     }
     for (unsigned i = 0; i < s->zones; i++) {
         total += s->zone[i].weight;
         most = s->zone[i].weight > s->zone[most].weight ? i : most;
     }
-    if (!s->has_rollout && stat_rows_says(s->head, "dead", "0") && s->zones >= replicas &&
-        total > 0 && s->zone[most].weight * replicas > ZONE_EXCESS * total) {
+    if (is_whole && !s->has_rollout && !s->lacks_zone && s->zones >= replicas && total > 0 &&
+        s->zone[most].weight * replicas > ZONE_EXCESS * total) {
         finding_list_add(l, FINDING_zones_uneven, 0, "%.*s\t%.0f %%",
                          FINDING_LIST_ARG(s->zone[most].name), 100 * s->zone[most].weight / total);
     }
@@ -347,7 +372,7 @@ cluster_rules_apply(struct finding_list *l, struct slice cluster)
         return;
     }
     node_check(l, &s);
-    while (s.away >= stat_rows_number(s.head, "replicas") && member_list_next(&cluster, &m)) {
+    while (survey_has_lost_keys(&s) && member_list_next(&cluster, &m)) {
         l->node = m.name;
         finding_list_add_if(l, FINDING_no_live_replica, member_is_away(&m));
     }

@@ -29,7 +29,7 @@ ELSEWHERE = {
     "t/release/findings_release.py": "older_release versions_differ tenants_ignored settings_held",
     "t/soak/findings.py": "out_of_sync few_hits_survive evicts_early commands_slow",
     # These last a moment, or need a fault that no test can hold steady.
-    "t/unit/findings": "suspected quorum_waits quorum_unconfirmed rings_differ flash_slow unknown",
+    "t/unit/findings": "suspected quorum_waits quorum_unconfirmed rings_differ flash_slow",
 }
 NAMED = {"node_id": "n%d", "http": "127.0.0.1:0"}
 NUMBERS = itertools.count()
@@ -199,6 +199,28 @@ def tenants():
             shows(node, gone=names + " gateway_silent")
         pools.write_text("wiki prefix=wiki:\n")
         shows(node, gone="node_unrestricted")
+
+
+def gateway_that_is_not_asked():
+    """It pings each node only every 10 s.  Then it has more findings than a report has room for."""
+    names = [f"team{number}" for number in range(8)]
+    pools = path("".join(f"{name} prefix={name}: users={name}\n" for name in names))
+    users = path("".join(f"{name}:secret\n" for name in names))
+    with Cluster(4, "-t", 1, pools_file=pools, **NAMED) as c, c.gateway("-Y", users) as gateway:
+        node = c.node(0)
+        shows(node, "unprotected", gone="link_fails")
+        check(not poll(lambda: b"no answer on its link" in node.once(b"stats findings\r\n") and
+                       "gateway" in str(lines(node, "link_fails")), 15), "its links are fine")
+
+        def trespass():
+            for name in names:
+                with gateway.conn() as conn:
+                    conn.set(b"login", name.encode() + b" secret")
+                    conn.ask(b"get other:1\r\n")
+        with repeating(trespass):
+            shows(node, "unknown")
+        gateway.stop()
+        shows(node, gone="unknown")
 
 
 def pools_and_prefixes():
@@ -383,7 +405,8 @@ def changes():
 if __name__ == "__main__":
     if verdicts.run([slow_node, flash, tenants, broken_link, quorum, deaths, links_and_clocks,
                      changes, seeds, memory_and_connections, encryption, pools_and_prefixes, disk,
-                     zones, certificates, settings_that_do_not_fit], at_once=6):
+                     gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit],
+                    at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")
     tap.done()

@@ -139,6 +139,21 @@ def remembered_members_serve_as_seeds():
             is_isolated(c.restart(1, join=at(*free_ports(1))), "unless it has other seeds")
 
 
+def node_that_only_itself_has_as_a_seed_returns():
+    port = free_ports(1)[0]
+    with tempfile.TemporaryDirectory() as top, site(data_dir=top + "/%d", join=at(port)) as c:
+        os.chmod(top, 0o777)
+        first = c.node(c.add(cluster_port=port))
+        c.add()
+        c.add()
+        is_well(first, "the seed of all nodes", alive="3", seeds="ok")
+        for index in 1, 2:
+            set_join(c.node(index), c.seeds(0))
+        is_well(first, "no other node would call it", seeds="stale")
+        c.leave(0)
+        is_well(c.restart(0, cluster_port=port), "it calls the members of its last run", alive="3")
+
+
 def reload_changes_seeds_but_no_role():
     with tempfile.TemporaryDirectory() as top, site(1) as c:
         os.chmod(top, 0o755)
@@ -168,6 +183,7 @@ if __name__ == "__main__":
             first_start_needs_most_seeds,
             stale_seeds_show_and_can_be_replaced,
             remembered_members_serve_as_seeds,
+            node_that_only_itself_has_as_a_seed_returns,
             reload_changes_seeds_but_no_role,
             seeds_of_the_join_command_are_unsaved,
         ]

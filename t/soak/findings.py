@@ -39,8 +39,8 @@ def healthy_cluster_has_no_warning():
         with repeating(traffic, 0.03):
             end, levels = time.monotonic() + LONG, collections.Counter()
             while time.monotonic() < end:
-                for server in gateway, random.choice(c.running()):
-                    levels.update((f["level"], f["name"]) for f in status(server)["findings"])
+                server = gateway if random.random() < 0.1 else random.choice(c.running())
+                levels.update((f["level"], f["name"]) for f in status(server)["findings"])
                 time.sleep(2)
             tap.note(f"{c.stat('cmd_get')} gets, {c.stat('evictions')} evictions, {dict(levels)}")
             check(levels["note", "full"] > 0 and {level for level, _ in levels} <= {"note", "busy"},

@@ -48,7 +48,7 @@ rights_log_refusals(struct log_limit *limit, struct worker *w)
     if (log_limit_allow(limit, w->now, LINES_MAX, &missed)) {
         refusal_log(note, missed);
     }
-    if (note->why != RPL_TENANT_EARLY) { /* that ends with the start */
+    if (note->why != RPL_TENANT_EARLY && note->why != RPL_DENIED_COMMAND) { /* a pool would help */
         own_findings_note_refusal(w, slice_of(note->user, note->user_len),
                                   slice_of(note->key, note->key_len), note->count);
     }

@@ -32,6 +32,13 @@ cluster_io_recall(struct cluster_io *g, struct slice saved_ring)
     }
 }
 
+/* A node that is its own seed is not isolated, but may have had a cluster too. */
+static bool
+misses_former(const struct cluster_io *g, const struct view *v)
+{
+    return isolation_holds(v) || (!g->has_met && g->isolation.former_count > 1);
+}
+
 bool
 cluster_io_remember(struct cluster_io *g, const struct view *v, struct buf *out)
 {
@@ -40,10 +47,11 @@ cluster_io_remember(struct cluster_io *g, const struct view *v, struct buf *out)
     struct member_info info = { .nonce = g->first_join,
                                 .ready = hash_bytes(g->join, strlen(g->join)) };
     struct gossip_message m = { .kind = GOSSIP_ALIVE, .info = &info };
+    bool keeps = misses_former(g, v);
     bool ok = true;
 
-    s->former_count = isolation_holds(v) ? s->former_count : 0;
-    for (unsigned i = 0; !isolation_holds(v) && !v->drains && i < v->count; i++) {
+    s->former_count = keeps ? s->former_count : 0;
+    for (unsigned i = 0; !keeps && !v->drains && i < v->count; i++) {
         const struct view_node *n = &v->node[(v->self + i) % v->count];
 
         if (!view_node_is_replaced(n) && s->former_count < ISOLATION_PEERS) {
@@ -83,7 +91,7 @@ cluster_io_on_search(struct ev_loop *ev, struct ev_timer *w, int events)
         enum member_state state = at == VIEW_NO_NODE ? MEMBER_DEAD : v->node[at].state;
 
         /* A stopped member probably has the same stale seeds, and may have no files. */
-        if (is_isolated ? state >= MEMBER_DEAD : state == MEMBER_LEFT) {
+        if (misses_former(g, v) ? state >= MEMBER_DEAD : state == MEMBER_LEFT) {
             call(g, &s->former[i].addr);
         }
     }
@@ -113,7 +121,7 @@ cluster_io_search(struct cluster_io *g)
         membership_set_search(g->membership, g->self.search, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
     }
-    if (g->self.search == SEARCH_DONE && join != JOIN_STALE) {
+    if (g->self.search == SEARCH_DONE && join != JOIN_STALE && !misses_former(g, v)) {
         ev_timer_stop(g->config.loop->ev, &g->search);
     } else if (!ev_is_active(&g->search)) {
         ev_timer_again(g->config.loop->ev, &g->search);

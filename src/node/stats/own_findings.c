@@ -19,6 +19,7 @@
 #define EVICTION_LASTS (60 * USEC_PER_SEC)
 #define EARLY_SECONDS  60   /* as in the alert MagpieEvictsEarly */
 #define FULL           0.95 /* of the memory */
+#define UNKNOWN_BYTES  400  /* room for the rows of that finding */
 
 /* A value, and the time at which it was first seen. */
 struct lasting {
@@ -214,24 +215,38 @@ findings_decide(struct worker *w, char name[CLUSTER_NAME_MAX])
 
 /* -- gateways ---------------------------------------------------------------------------------- */
 
+/* Returns false unless the finding fits, and leaves so many bytes free. */
+static bool
+report_add(struct app_findings *report, const struct finding *f, struct buf *rows, size_t reserve)
+{
+    rows->len = 0;
+    if (!finding_text_write(f, report->len, rows) ||
+        report->len + rows->len + reserve > sizeof report->rows) {
+        return false;
+    }
+    memcpy(report->rows + report->len, rows->ptr, rows->len);
+    report->len += (uint16_t)rows->len;
+    return true;
+}
+
 /* Sets what this gateway reports: as many of its findings as fit, the worst first. */
 static void
 report_set(struct worker *w, const struct finding_list *l)
 {
     struct app_findings report = { .len = 0 };
+    struct finding_list rest = { .is_gateway = true };
 
     for (size_t i = 0; i < l->count; i++) {
         const struct finding *f = &l->row[i];
 
-        if (!f->is_of_gateway || finding_table[f->id].source != FINDING_OWN) {
-            continue;
-        }
-        if (!finding_text_write(f, i, &w->blob) || w->blob.len > sizeof report.rows) {
-            break;
-        }
-        memcpy(report.rows, w->blob.ptr, w->blob.len);
-        report.len = (uint16_t)w->blob.len;
+        rest.is_partial |= f->is_of_gateway && finding_table[f->id].source == FINDING_OWN &&
+                           !report_add(&report, f, &w->blob, UNKNOWN_BYTES) &&
+                           f->level < FINDING_NOTE;
     }
+    if (finding_list_finish(&rest) && rest.count > 0) {
+        (void)report_add(&report, rest.row, &w->blob, 0);
+    }
+    finding_list_fini(&rest);
     app_stats_set_findings(w->node->apps, &report);
 }
 

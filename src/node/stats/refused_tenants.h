@@ -13,7 +13,7 @@
 
 struct refused_prefix {
     usec_t until;
-    uint8_t len; /* 0: commands without a key, or keys without a prefix */
+    uint8_t len; /* 0: the keys have no prefix, or -X hides them */
     char bytes[KEY_PREFIX_MAX];
 };
 

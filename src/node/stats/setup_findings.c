@@ -65,16 +65,17 @@ storage_check(struct finding_list *l, const struct worker *w, size_t first_limit
 void
 setup_findings_add(struct finding_list *l, const struct worker *w, size_t first_limit)
 {
-    const struct settings *s = w->node->settings;
-    const char *text;
+    const struct node_config *c = &w->node->config;
 
     rights_check(l, w);
-    if (settings_holds_keys(s)) {
+    if (settings_holds_keys(w->node->settings)) {
         storage_check(l, w, first_limit);
     }
     /* The warnings about encryption have findings of their own. */
-    for (unsigned i = 0; (text = settings_warning(s, i)) != NULL; i++) {
-        if (!strstr(text, "cluster_encrypt=") && !strstr(text, "cluster_keys is not set")) {
+    for (unsigned i = 0; i < sizeof c->warning / sizeof *c->warning; i++) {
+        const char *text = c->warning[i];
+
+        if (text && !strstr(text, "cluster_encrypt=") && !strstr(text, "cluster_keys is not set")) {
             finding_list_add(l, FINDING_doubtful_setting, 0, "%s", text);
         }
     }

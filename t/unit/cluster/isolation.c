@@ -42,13 +42,14 @@ Test(isolation, ends_with_a_member_or_with_most_seeds)
         { "an empty file", "", 0, 0, 0, SEARCH_MINORITY, JOIN_STALE },
         { "half is not enough", "12", 0, 0, 0, SEARCH_MINORITY, JOIN_STALE },
         { "a first start", "123", 0, 1, SEARCH_MAJORITY, SEARCH_DONE, JOIN_OK },
-        { "two new pods", "12345", 0, 1, SEARCH_MINORITY, SEARCH_MINORITY, JOIN_OK },
+        { "two new pods", "12345", 0, 1, SEARCH_MINORITY, SEARCH_MINORITY, JOIN_STALE },
         { "its seed is isolated", "2", 0, 1, SEARCH_MINORITY, SEARCH_MAJORITY, JOIN_OK },
         { "two and a bad name", "12", 1, 1, SEARCH_MAJORITY, SEARCH_MINORITY, JOIN_UNRESOLVED },
         { "three and a bad name", "123", 1, 2, SEARCH_MAJORITY, SEARCH_DONE, JOIN_UNRESOLVED },
         { "a member has called", "5", 0, 1, SEARCH_DONE, SEARCH_DONE, JOIN_STALE },
         { "a second address", "9", 0, 1, SEARCH_MAJORITY, SEARCH_DONE, JOIN_OK },
-        { "which counts once", "2945", 0, 1, SEARCH_MAJORITY, SEARCH_MINORITY, JOIN_OK },
+        { "which counts once", "2945", 0, 1, SEARCH_MAJORITY, SEARCH_MINORITY, JOIN_STALE },
+        { "half have left", "1234", 0, 1, SEARCH_DONE, SEARCH_DONE, JOIN_STALE },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
