@@ -97,12 +97,12 @@ isolation_next(const struct isolation *s, const struct view *v)
 static bool
 seeds_are_shared(const struct view *v)
 {
-    uint64_t own = v->node[v->self].info.features >> CLUSTER_SEEDS_SHIFT;
+    uint64_t own = cluster_member_seeds(&v->node[v->self].info);
     bool is_alone = true;
 
     for (uint16_t i = 0; i < v->count; i++) {
         if (i != v->self && v->node[i].state < MEMBER_DEAD) {
-            uint64_t theirs = v->node[i].info.features >> CLUSTER_SEEDS_SHIFT;
+            uint64_t theirs = cluster_member_seeds(&v->node[i].info);
 
             if (theirs == own || theirs == CLUSTER_SEEDS_UNKNOWN) {
                 return true;
@@ -132,6 +132,20 @@ isolation_judge_seeds(const struct isolation *s, const struct view *v)
     /* A node that is its only seed depends on the calls of others. */
     return seeds_suffice(s, v, false) && (names_other || seeds_are_shared(v)) ? JOIN_OK
                                                                               : JOIN_STALE;
+}
+
+const struct addr *
+isolation_find_stopped_seed(const struct isolation *s, const struct view *v)
+{
+    for (size_t i = 0; i < s->seed_count; i++) {
+        uint16_t at = member_at(s, v, &s->seed[i], false);
+
+        if (at != VIEW_NO_NODE && v->node[at].state == MEMBER_LEFT &&
+            (s->seed_count == 1 || cluster_member_seeds(&v->node[at].info) == CLUSTER_SEEDS_NONE)) {
+            return &s->seed[i];
+        }
+    }
+    return NULL;
 }
 
 bool

@@ -34,5 +34,7 @@ void isolation_note(struct isolation *s, const struct addr *called, node_id id);
 enum member_search isolation_next(const struct isolation *s, const struct view *v);
 /* Judges the seeds of a node or gateway that has the setting join. */
 enum cluster_join isolation_judge_seeds(const struct isolation *s, const struct view *v);
+/* Returns a seed that has stopped, and will call no other node when it starts; else NULL. */
+const struct addr *isolation_find_stopped_seed(const struct isolation *s, const struct view *v);
 /* True if this node is isolated. On a gateway: if all live nodes that it knows are. */
 bool isolation_holds(const struct view *v);

@@ -10,6 +10,7 @@
 #include "node/auth/auth.h"
 #include "node/core/node.h"
 #include "node/stats/stats.h"
+#include "settings/settings_cluster.h"
 
 #include <stdio.h>
 
@@ -151,15 +152,17 @@ next_apply(struct config_reload *r, struct node *n, struct err_detail *d)
 
 /* Logs why a line of the file is not in effect.  Shows no value: it may be a secret. */
 static void
-row_explain(const struct config_reload *r, const struct node *n, size_t i)
+row_explain(const struct config_reload *r, struct node *n, size_t i)
 {
     const struct setting *row = &setting_table[i];
     enum settings_source source = SETTINGS_LIVE(n->settings->given[i]);
     bool in_file = r->file.given[i] == SETTINGS_FROM_FILE;
+    bool needs_restart = row_needs_restart(r, i) && !row_is_pinned(r, i);
 
-    if (row_needs_restart(r, i) && !row_is_pinned(r, i)) {
-        if ((in_file || source == SETTINGS_FROM_FILE) &&
-            !settings_equal(&r->file, &r->first, row)) {
+    n->config.pending[i] = needs_restart && (in_file || source == SETTINGS_FROM_FILE) &&
+                           !settings_equal(&r->file, &r->first, row);
+    if (needs_restart) {
+        if (n->config.pending[i]) {
             log_line(LOG_LEVEL_WARNING, "settings: %s changed in the file and needs a restart",
                      row->name);
         }
@@ -178,7 +181,8 @@ doubts_publish(const struct config_reload *r, struct node *n)
     const struct settings *asked = node_config_begin(n);
 
     for (size_t i = 0; i < setting_count; i++) {
-        if (setting_table[i].when == SETTING_WHEN_LIVE) {
+        if (setting_table[i].when == SETTING_WHEN_LIVE &&
+            !(settings_has_cluster(asked) && settings_cluster_has(&setting_table[i]))) {
             n->config.unsaved[i] = asked->given[i] == SETTINGS_FROM_LIVE &&
                                    !settings_equal(asked, &r->last, &setting_table[i]);
         }

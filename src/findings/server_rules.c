@@ -15,13 +15,15 @@
 
 /* -- applications ------------------------------------------------------------------------------ */
 
+/* A node's counts include a part of each gateway's, so only a gateway is named. */
 static void
 share_check(struct finding_list *l, enum finding_id id, double part, double all, double limit)
 {
     if (part >= FAILURES_MIN && part > limit * all) {
         double percent = part < all ? 100 * part / all : 100;
 
-        finding_list_add(l, id, (uint64_t)percent, "%.0f %%", percent);
+        finding_list_add(l, id, (uint64_t)percent, "%.0f %%\t%s", percent,
+                         l->is_gateway ? "{on}" : "");
     }
 }
 
@@ -120,21 +122,33 @@ storage_check(struct finding_list *l, const struct slice *list)
 
 /* -- the process ------------------------------------------------------------------------------- */
 
+/* row: "SECONDS SETTING SUBJECT", or empty.  id: the finding while that time is ahead. */
+static void
+certificate_check(struct finding_list *l, enum finding_id id, struct slice row)
+{
+    double left = stat_rows_real(token_next(&row));
+    struct slice setting = token_next(&row);
+    char time[DURATION_MAX];
+
+    token_skip(&row);
+    if (setting.len > 0) {
+        finding_list_add(l, left > 0 ? id : FINDING_certificate_ended,
+                         (uint64_t)(STAT_ROWS_REAL_MAX - left), "%.*s\t%s\t%.*s",
+                         FINDING_LIST_ARG(setting),
+                         duration_of_seconds(left > 0 ? left : -left, time), FINDING_LIST_ARG(row));
+    }
+}
+
 static void
 process_check(struct finding_list *l, struct slice node)
 {
     struct slice unsaved = stat_rows_find(node, "unsaved_settings");
-    struct slice subject = stat_rows_find(node, "certificate_ends");
-    double left = stat_rows_real(token_next(&subject));
-    struct slice setting = token_next(&subject);
-    char time[DURATION_MAX];
+    struct slice pending = stat_rows_find(node, "pending_settings");
 
-    if (setting.len > 0) {
-        subject = slice_from(subject, subject.len > 0 && subject.ptr[0] == ' ');
-        finding_list_add(
-            l, left > 0 ? FINDING_certificate_ends : FINDING_certificate_ended,
-            (uint64_t)(STAT_ROWS_REAL_MAX - left), "%.*s\t%s\t%.*s", FINDING_LIST_ARG(setting),
-            duration_of_seconds(left > 0 ? left : -left, time), FINDING_LIST_ARG(subject));
+    certificate_check(l, FINDING_certificate_ends, stat_rows_find(node, "certificate_ends"));
+    certificate_check(l, FINDING_certificate_early, stat_rows_find(node, "certificate_begins"));
+    if (pending.len > 0) {
+        finding_list_add(l, FINDING_restart_pending, 0, "%.*s", FINDING_LIST_ARG(pending));
     }
     if (unsaved.len > 0) {
         finding_list_add(l, FINDING_unsaved, 0, "%.*s", FINDING_LIST_ARG(unsaved));

@@ -164,7 +164,7 @@ verdict_finish(struct verdict *v)
 
     l->node = SLICE("");
     finding_list_add_if(l, FINDING_unconfirmed,
-                        slice_is(member_list_sync_status(v->cluster), "no"));
+                        v->has_view && slice_is(member_list_sync_status(v->cluster), "no"));
     if (v->has_safe_level && stat_rows_number(v->cluster, "replicas") > 1 &&
         v->most.per_weight > MEMORY_SPREAD * v->least.per_weight) {
         finding_list_add(l, FINDING_memory_uneven, 0, "%.*s\t%.*s", FINDING_LIST_ARG(v->least.node),

@@ -4,6 +4,7 @@
 import itertools
 import os
 import pathlib
+import re
 import resource
 import shutil
 import signal
@@ -22,6 +23,7 @@ from certs import Authority  # noqa: E402
 from changes import set_all, succeed  # noqa: E402
 from cluster import CTL, Cluster, Node, free_ports, poll  # noqa: E402
 from machines import Machines, records, write  # noqa: E402
+from server import PROGRAM  # noqa: E402
 from verdicts import HTTP, check, repeating, shows, status  # noqa: E402
 
 # The findings that other tests cause.
@@ -90,34 +92,35 @@ def settings_that_do_not_fit():
         conf.write_text("wrong\n")
         shows(node, "memory_file_resized file_not_loaded doubtful_setting")
         succeed(node, "config", "set", "memory_limit=64m", "hot_lru_pct=40")
-        conf.write_text("# right\n")
-        shows(node, gone="memory_file_resized file_not_loaded doubtful_setting")
-    all_mib = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 20
-    with Node(0, HTTP, "-m", all_mib) as node:
-        shows(node, "memory_exceeds")
-        succeed(node, "config", "set", "memory_limit=64m")
-        shows(node, gone="memory_exceeds")
-    folder = path()
-    with Node(0, HTTP, "-e", folder / "items") as node:
-        shows(node, "memory_file")
-    folder.mkdir()
-    with Node(0, HTTP, "-e", folder / "items") as node:
-        shows(node, gone="memory_file")
+        conf.write_text("threads = 7\n")
+        shows(node, "restart_pending", gone="memory_file_resized file_not_loaded doubtful_setting")
+        conf.write_text("# as before\n")
+        shows(node, gone="restart_pending")
+    refusal = subprocess.run([PROGRAM, "-p", "-1", "-m", "16000000"], capture_output=True, text=True,
+                             check=False).stderr
+    all_mib = re.search(r"exceed .* of (\d+) MiB", refusal)[1]  # of the machine or the cgroup
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder, \
+            Node(0, HTTP, "-m", all_mib, "-e", folder + "/items") as node:
+        shows(node, "memory_exceeds memory_file")
+        succeed(node, "config", "set", "memory_limit=16m")
+        shows(node, gone="memory_exceeds memory_file")
 
 
 def certificates():
     authority, both, port = Authority(), path(), free_ports(1)[0]
 
-    def issue(days):
-        shutil.copy(authority.issue("node", days=days, age=80).both, both)
+    def issue(days, age=80):
+        shutil.copy(authority.issue("node", days=days, age=age).both, both)
     issue(-1)
     with Node(0, "--http=notls:127.0.0.1:0", "-l", f"127.0.0.1,btls:127.0.0.1:{port}",
               f"--tls-cert={both}") as node:
         shows(node, "certificate_ended")
         issue(10)
         shows(node, "certificate_ends", gone="certificate_ended")
+        issue(20, age=-1)
+        shows(node, "certificate_early", gone="certificate_ends")
         issue(20)
-        shows(node, gone="certificate_ends")
+        shows(node, gone="certificate_early")
 
 
 def disk():
@@ -278,9 +281,12 @@ def seeds():
                 shows(server, gone="isolated gateway_stranded")
         succeed(node, "config", "set", "join=" + nowhere)
         shows(node, "seeds_stale")
-        succeed(node, "config", "set", f"join=file:{path()}")
-        shows(node, "seeds_unresolved", gone="seeds_stale")
         succeed(node, "config", "set", "join=" + c.seeds(2))
+        shows(node, gone="seeds_stale")
+        listed = path()
+        node = c.node(c.add(join=f"file:{listed}"))
+        shows(node, "seeds_unresolved")
+        listed.write_text(c.seeds(3).replace(",", "\n") + "\n")
         shows(node, gone="seeds_unresolved")
 
 
@@ -320,9 +326,12 @@ def links_and_clocks():
 
 
 def broken_link():
-    with Machines(2, peer_timeout="300ms", **NAMED) as c:
+    users, conf = path("other:secret\n"), path("")
+    with Machines(1, peer_timeout="300ms", **NAMED) as c:
         node = c.node(0)
+        c.add(config=conf)
         c.synced()
+        conf.write_text(f"auth_file = {users}\n")  # or magpiectl would ask its client port
         c.cut([0], [1], udp=True)
         with repeating(lambda: fill(node, b"k", 40, 1)):
             shows(node, "link_fails unanswered not_checked")

@@ -145,7 +145,8 @@ class Authority:
         _openssl("req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                  "-subj", "/CN=" + name, "-keyout", made.key, "-out", stem + ".req")
         _openssl("ca", "-batch", "-notext", "-config", self._path("ca.conf"), "-in", stem + ".req",
-                 "-startdate", _date(min(-age, days - 1)), "-enddate", _date(days),
+                 "-startdate", _date(-age if days > 0 else min(-age, days - 1)),
+                 "-enddate", _date(days),
                  "-extfile", stem + ".ext", "-out", made.cert)
         os.chmod(made.key, 0o644)
         with open(made.both, "w") as out:

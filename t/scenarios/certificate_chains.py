@@ -23,6 +23,7 @@ ROWS = (
     ("an intermediate", 300, 2, 3, 300, "2 {}_cert CN=middle", 2),
     ("a root that has ended", -1, 200, 100, 300, "-1 {}_ca CN=root", -1),
     ("a short-lived certificate", 300, 200, 1, 0, None, 1),
+    ("in its last hour", 300, 200, 1 / 24, 0, "0 {}_cert CN=own", 0),
     ("which hides no root", 5, 200, 1, 0, "5 {}_ca CN=root", 1),
 )
 

@@ -154,6 +154,17 @@ def node_that_only_itself_has_as_a_seed_returns():
         is_well(c.restart(0, cluster_port=port), "it calls the members of its last run", alive="3")
 
 
+def sync_status_at_a_restarted_seed_waits_for_its_members():
+    port = free_ports(1)[0]
+    with site(join=at(port)) as c:
+        c.add(cluster_port=port)
+        c.add()
+        is_well(c.node(0), "two nodes", alive="2")
+        c.leave(0)
+        said = c.restart(0, cluster_port=port).ctl("sync-status", "--wait", "60")[1]
+        tap.ok("in sync: 2 nodes" in said, "it is not in sync alone", said)
+
+
 def reload_changes_seeds_but_no_role():
     with tempfile.TemporaryDirectory() as top, site(1) as c:
         os.chmod(top, 0o755)
@@ -184,6 +195,7 @@ if __name__ == "__main__":
             stale_seeds_show_and_can_be_replaced,
             remembered_members_serve_as_seeds,
             node_that_only_itself_has_as_a_seed_returns,
+            sync_status_at_a_restarted_seed_waits_for_its_members,
             reload_changes_seeds_but_no_role,
             seeds_of_the_join_command_are_unsaved,
         ]

@@ -24,6 +24,7 @@
 
 #define ASK_EVERY (250 * USEC_PER_MSEC)
 #define WAIT_MAX  86400 /* seconds */
+#define CALLS_WAIT 3 /* seconds in which members call a seed that has restarted */
 
 struct round {
     struct member_poll    poll;     /* its link is to the server that the user named */
@@ -126,7 +127,7 @@ answer_explain(struct slice a, struct slice first, char *out, size_t size)
         snprintf(out, size, "%shas not found its cluster: %s (join)",
                  joins ? "is not ready (joining) and " : "",
                  says(a, "seeds", "unresolved") ? "a seed does not resolve"
-                 : says(a, "seeds", "stale")    ? "no seed answers as a member"
+                 : says(a, "seeds", "stale")    ? "too few seeds answer as members"
                                                 : "it or its peers reach too few of their seeds");
     } else if (skew.len > 0 && !slice_is(skew, "0")) {
         struct slice id = stat_rows_find(a, "clock_peer"), peer = member_list_name(a, id, id);
@@ -441,6 +442,14 @@ round_say(const struct round *r, bool all, struct err_detail *d)
     return e;
 }
 
+/* A first node cannot tell its first start from a restart until its members have called it. */
+static bool
+round_awaits_members(const struct round *r)
+{
+    return r->poll.count == 1 && stat_rows_find(r->poll.cluster, "seeds").len > 0 &&
+           stat_rows_real(member_list_value(&r->poll.reply->member, "since")) < CALLS_WAIT;
+}
+
 err_t
 cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
@@ -455,10 +464,13 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
         return e;
     }
     until = clock_now() + wait * USEC_PER_SEC;
-    for (;;) {
+    for (unsigned held = 0;;) {
         e = round_run(&r, &all, d);
-        if ((!e && all) || (e && e != ERR_IO && e != ERR_TIMEOUT) ||
-            clock_now() >= until || interrupt_came()) {
+        bool awaits = !e && all && round_awaits_members(&r) &&
+                      held++ < CALLS_WAIT * USEC_PER_SEC / ASK_EVERY;
+
+        if (!awaits && ((!e && all) || (e && e != ERR_IO && e != ERR_TIMEOUT) ||
+                        clock_now() >= until || interrupt_came())) {
             break;
         }
         nanosleep(&pause, NULL);

@@ -79,12 +79,17 @@ cluster_io_on_search(struct ev_loop *ev, struct ev_timer *w, int events)
 {
     struct cluster_io *g = w->data;
     const struct isolation *s = &g->isolation;
+    const struct addr *stopped = isolation_find_stopped_seed(s, membership_view(g->membership));
     bool is_isolated = g->self.search != SEARCH_DONE;
     unsigned round = g->search_rounds++;
     unsigned every = is_isolated ? 1 : SEED_CALL_ROUNDS;
 
     (void)ev;
     (void)events;
+    if (stopped != NULL && !is_isolated) {
+        call(g, stopped);
+        return;
+    }
     for (unsigned i = 0; i < s->former_count; i++) {
         const struct view *v = membership_view(g->membership);
         uint16_t at = view_find(v, s->former[i].id);
@@ -121,7 +126,8 @@ cluster_io_search(struct cluster_io *g)
         membership_set_search(g->membership, g->self.search, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
     }
-    if (g->self.search == SEARCH_DONE && join != JOIN_STALE && !misses_former(g, v)) {
+    if (g->self.search == SEARCH_DONE && join != JOIN_STALE && !misses_former(g, v) &&
+        isolation_find_stopped_seed(&g->isolation, v) == NULL) {
         ev_timer_stop(g->config.loop->ev, &g->search);
     } else if (!ev_is_active(&g->search)) {
         ev_timer_again(g->config.loop->ev, &g->search);

@@ -66,6 +66,7 @@ struct node_config {
     _Atomic(struct node_config_relay *) unsent; /* the same, until the daemon takes it */
     struct config_guard guard;
     _Atomic bool    unsaved[SETTINGS]; /* a restart would undo the value; the daemon sets it */
+    _Atomic bool    pending[SETTINGS]; /* the file has changed it, for a restart; likewise */
     const char *_Atomic warning[16]; /* of settings_warning(), or NULL; likewise */
     _Atomic bool    has_unsaved_seeds; /* of "cluster join", while join does not replace them */
     _Atomic bool    awaits_fsync; /* fsync=always: replies to writes wait for the disk */

@@ -79,11 +79,12 @@ emit_by_name(struct stats_sink *s, const struct view *v,
 
 /* -- stats node -------------------------------------------------------------------------------- */
 
-#define CERTIFICATE_WARN_SECONDS (INT64_C(14) * 86400) /* and at most a sixth of its validity */
+#define CERTIFICATE_WARN_SECONDS (INT64_C(14) * 86400)
+#define CERTIFICATE_LAST_SECONDS 7200 /* earlier, the own one warns only in its last sixth */
 
-/* Returns NULL if no certificate ends soon. */
+/* Describes a certificate that is not valid yet, or one that ends soon.  Returns NULL for none. */
 static const char *
-certificate_text(struct stats_sink *s)
+certificate_text(struct stats_sink *s, bool is_early)
 {
     static const char *const file[][2] = { { "tls_cert", "tls_ca" }, { "peer_cert", "peer_ca" } };
     struct node *n = s->worker->node;
@@ -93,10 +94,12 @@ certificate_text(struct stats_sink *s)
     for (unsigned k = 0; k < NODE_CHAINS; k++) {
         for (unsigned i = 0; i < n->chains[k].count; i++) {
             const struct cert_chain_entry *e = &n->chains[k].at[i];
-            int64_t left = e->ends - now;
+            int64_t left = (is_early ? e->begins : e->ends) - now;
+            bool is_due =
+                i > 0 || left < CERTIFICATE_LAST_SECONDS || left < (e->ends - e->begins) / 6;
 
-            if (left < least && (left <= 0 || left < (e->ends - e->begins) / 6)) {
-                least = left;
+            if (is_early ? left > 0 : left < least && is_due) {
+                least = is_early ? 0 : left;
                 snprintf(s->text, sizeof s->text, "%lld %s %s", (long long)left,
                          file[k][e->is_in_ca_file], e->subject[0] ? e->subject + 1 : "-");
             }
@@ -106,14 +109,14 @@ certificate_text(struct stats_sink *s)
     return least < CERTIFICATE_WARN_SECONDS ? s->text : NULL;
 }
 
-/* Returns NULL if a restart would undo no setting. */
+/* Lists the marked settings.  Returns NULL if there are none. */
 static const char *
-unsaved_text(const struct node_config *c, char *out, size_t size)
+settings_list(const _Atomic bool *is_marked, bool with_join, char *out, size_t size)
 {
     size_t len = 0;
 
     for (size_t i = 0; i < SETTINGS && len < size; i++) {
-        if (c->unsaved[i] || (i == SETTING_join && c->has_unsaved_seeds)) {
+        if (is_marked[i] || (i == SETTING_join && with_join)) {
             len += (size_t)snprintf(out + len, size - len, ",%s", setting_table[i].name);
         }
     }
@@ -123,6 +126,7 @@ unsaved_text(const struct node_config *c, char *out, size_t size)
 void
 stats_node_emit(struct stats_sink *s)
 {
+    const struct node_config *config = &s->worker->node->config;
     const struct process_info *process = &s->worker->node->facts;
     unsigned crashes = crash_times_count(&process->crashes, s->worker->now);
     const struct view *v = s->worker->view;
