@@ -25,6 +25,7 @@ from tenants import DENIED, User  # noqa: E402
 
 OWN, SHARED, FOREIGN = b"shop:1", b"news:1", (b"secret:1", b"shop:secret:1", b"in-default-secret")
 OTHERS = dict.fromkeys((SHARED, *FOREIGN), b"7")
+ASKED = r'prefix \\*"(shop:)?secret:'  # a finding tells a tenant what it has asked for itself
 PORTS = "--http=127.0.0.1:0", "--resp-port=-1"
 
 # A request starts with its need: r and w are rights to the key @, + is open, and - is closed.
@@ -106,7 +107,8 @@ def misjudged(rows, run):
         for key in (OWN, SHARED, *FOREIGN) if need in "rw" else (OWN,):
             want = need == "-" or key in FOREIGN or (need == "w" and key == SHARED)
             got, reply = run(request.replace(b"@", key).replace(b"^", base64.b64encode(key)))
-            if got != want or re.search("secret(?!:open)[:%]|-secret", str(reply)):
+            if got != want or re.search("secret(?!:open)[:%]|-secret",
+                                        re.sub(ASKED, "", str(reply))):
                 wrong.append((row[:40], key, str(reply)[:200]))
     return wrong
 
@@ -184,8 +186,8 @@ def listings(user, admin):
                  for name in groups})
     said.update({path: str(user.http("GET", path)).encode()
                  for path in ("/prefixes", "/pools", "/metrics", "/findings")})
-    for what in "stats findings", "findings", "/findings":  # it has asked for these itself
-        said[what] = re.sub(rb'prefix \\*"(shop:)?secret:', b"", said[what])
+    for what in "stats findings", "findings", "/findings":
+        said[what] = re.sub(ASKED.encode(), b"", said[what])
     tap.is_({what: reply for what, reply in said.items()
              if re.search(rb"secret(?!(:|%3A)open)|bank|access denied", reply)}, {}, "no others")
     own = ["/prefixes", "/pools", "scan_keys 0 10000", *(lists if admin.index == 9 else ())]

@@ -168,6 +168,21 @@ def deployment_survives_kill_after_rollout():
     kill_after_rollout("Deployment")
 
 
+def one_pod_and_three_are_healthy():
+    def status():
+        return cache.kubectl("exec", cache.workload, "--", "magpiectl", "status")
+
+    for workload, first, then in ("StatefulSet", 1, 3), ("Deployment", 3, 1):
+        with Installation(IMAGE, workload=workload) as cache:
+            for count in first, then:
+                cache.scale(count)
+                cache.restart()
+                cache.settle()
+                wait_for("health", lambda: "health       ok" in status())
+                tap.ok("%d of %d nodes alive" % (count, count) in status(),
+                       "%s: %d pods are healthy after a restart" % (workload, count), status())
+
+
 def renewed_certificate_is_served_without_restart():
     authority = certs.Authority()
 
@@ -274,7 +289,8 @@ def main():
         images.load_magpie(os.path.dirname(os.environ["MAGPIED"]))
     tap.run([statefulset_survives_kill_after_rollout, deployment_survives_kill_after_rollout,
              renewed_certificate_is_served_without_restart, operations_under_load_keep_what_fits,
-             upgrade_changes_the_replicas, persistence_is_added_as_the_error_says])
+             upgrade_changes_the_replicas, persistence_is_added_as_the_error_says,
+             one_pod_and_three_are_healthy])
 
 
 if __name__ == "__main__":
