@@ -173,12 +173,12 @@ def one_pod_and_three_are_healthy():
         return cache.kubectl("exec", cache.workload, "--", "magpiectl", "status")
 
     for workload, first, then in ("StatefulSet", 1, 3), ("Deployment", 3, 1):
-        with Installation(IMAGE, workload=workload) as cache:
+        with small_cache(workload=workload) as cache:
             for count in first, then:
                 cache.scale(count)
                 cache.restart()
                 cache.settle()
-                wait_for("health", lambda: "health       ok" in status())
+                sandbox.wait_for("health", lambda: "health       ok" in status())
                 tap.ok("%d of %d nodes alive" % (count, count) in status(),
                        "%s: %d pods are healthy after a restart" % (workload, count), status())
 

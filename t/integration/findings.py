@@ -96,8 +96,8 @@ def settings_that_do_not_fit():
         shows(node, "restart_pending", gone="memory_file_resized file_not_loaded doubtful_setting")
         conf.write_text("# as before\n")
         shows(node, gone="restart_pending")
-    refusal = subprocess.run([PROGRAM, "-p", "-1", "-m", "16000000"], capture_output=True, text=True,
-                             check=False).stderr
+    refusal = subprocess.run([PROGRAM, "-p", "-1", "-m", "16000000"], capture_output=True,
+                             text=True, check=False).stderr
     all_mib = re.search(r"exceed .* of (\d+) MiB", refusal)[1]  # of the machine or the cgroup
     with tempfile.TemporaryDirectory(dir="/dev/shm") as folder, \
             Node(0, HTTP, "-m", all_mib, "-e", folder + "/items") as node:
@@ -112,13 +112,17 @@ def certificates():
     def issue(days, age=80):
         shutil.copy(authority.issue("node", days=days, age=age).both, both)
     issue(-1)
-    with Node(0, "--http=notls:127.0.0.1:0", "-l", f"127.0.0.1,btls:127.0.0.1:{port}",
-              f"--tls-cert={both}") as node:
+    options = ("--http=notls:127.0.0.1:0", "-l", f"127.0.0.1,btls:127.0.0.1:{port}",
+               f"--tls-cert={both}")
+    with Node(0, *options) as node:
         shows(node, "certificate_ended")
         issue(10)
         shows(node, "certificate_ends", gone="certificate_ended")
-        issue(20, age=-1)
-        shows(node, "certificate_early", gone="certificate_ends")
+        issue(20)
+        shows(node, gone="certificate_ends")
+    issue(20, age=-1)  # a running node would not load it
+    with Node(0, *options) as node:
+        shows(node, "certificate_early")
         issue(20)
         shows(node, gone="certificate_early")
 
@@ -183,7 +187,7 @@ def flash():
 def tenants():
     good = "wiki prefix=wiki: prefix=WANCache: users=wiki\nshop prefix=shop: users=shop\n"
     pools = path("wiki prefix=wiki: users=wiki\nlocks prefix=wiki:lock:\n")
-    with Cluster(2, pools_file=pools, **NAMED) as c, c.gateway("--node-id=open") as anybody, \
+    with Cluster(2, pools_file=pools, **NAMED) as c, c.gateway("--node-id=open") as plain, \
             c.gateway(HTTP, "--node-id=web", "--tenant=wiki") as wiki, \
             c.gateway("--tenant=shop") as shop:
         node = c.node(0)
@@ -191,14 +195,14 @@ def tenants():
         with repeating(lambda: fill(wiki, b"WANCache:wiki:", 10, 1)):
             shows(node, names + " node_unrestricted")
             shows(wiki, "tenant_refused errors")
-            said = [lines(server, "tenant_refused") for server in (node, anybody, wiki, shop)]
+            said = [lines(server, "tenant_refused") for server in (node, plain, wiki, shop)]
             check(said[0][0].startswith("gateway web: commands of the tenant wiki") and
                   '"WANCache:wiki:"' in said[0][0], "it names gateway, tenant and prefix", said)
             check(said[1:] == [said[0], said[0], []], "only another tenant does not see it", said)
             pools.write_text(good)
             with pauses.stopped(shop):
                 shows(node, "gateway_silent")
-            anybody.stop()
+            plain.stop()
             shows(node, gone=names + " gateway_silent")
         pools.write_text("wiki prefix=wiki:\n")
         shows(node, gone="node_unrestricted")

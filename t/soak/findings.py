@@ -55,6 +55,7 @@ def small_cluster():
             repeating(lambda: serve(c.node(0), random.sample(range(12000), 100))):
         shows(c.node(0), "few_hits_survive evicts_early", seconds=LONG)
         set_all(c, "memory_limit=64m")
+        c.node(0).once(b"flush_all\r\n")  # a cold key gets its copy only with a write
         shows(c.node(0), gone="few_hits_survive evicts_early", seconds=LONG)
 
 
