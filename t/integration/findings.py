@@ -25,6 +25,7 @@ from cluster import CTL, Cluster, Node, free_ports, poll  # noqa: E402
 from machines import Machines, records, write  # noqa: E402
 from server import PROGRAM  # noqa: E402
 from verdicts import HTTP, check, repeating, shows, status  # noqa: E402
+from web import ask  # noqa: E402
 
 # The findings that other tests cause.
 ELSEWHERE = {
@@ -199,6 +200,10 @@ def tenants():
             check(said[0][0].startswith("gateway web: commands of the tenant wiki") and
                   '"WANCache:wiki:"' in said[0][0], "it names gateway, tenant and prefix", said)
             check(said[1:] == [said[0], said[0], []], "only another tenant does not see it", said)
+            with c.gateway(HTTP, "-X") as hiding:
+                shows(hiding, "gateway_unrestricted", gone="gateway_stranded")
+                said = lines(hiding, "tenant_refused"), ask(hiding, "GET", "/findings")
+                check("(hidden)" in str(said) and "WANCache" not in str(said), "-X hides it", said)
             pools.write_text(good)
             with pauses.stopped(shop):
                 shows(node, "gateway_silent")

@@ -104,8 +104,8 @@ static const struct {
           "minute_count 1000,minute_le_10000 1000,minute_errors 50,minute_unanswered 20" },
     { "commands_slow", .list[SERVER_LIST_APPS] = "minute_count 1000,minute_le_10000 900" },
     { "delayed", "for b took up to 450 ms",
-      .list[SERVER_LIST_APPS] = "0:name a,0:cause node,0:longest_us 500000,"
-                                "1:name b,1:cause replica,1:longest_us 450000" },
+      .list[SERVER_LIST_APPS] = ("0:name a,0:cause node,0:longest_us 500000,"
+                                 "1:name b,1:cause replica,1:longest_us 450000") },
     { "certificate_ended", "of tls_ca expired 9 s ago (CN = x)",
       .list[SERVER_LIST_NODE] = "certificate_ends -9 tls_ca CN = x" },
 };
