@@ -140,7 +140,8 @@ verdict_add(struct verdict *v, const struct listed_member *m, const struct buf *
 
     v->list.node = m->name;
     if (error != NULL || (!is_older && stat_rows_find(found, "findings").len == 0)) {
-        finding_list_add(&v->list, FINDING_not_checked, 0, "%s", error ? error : "unknown reply");
+        finding_list_add(&v->list, FINDING_not_checked, 0, "%.*s\t%s", FINDING_LIST_ARG(m->name),
+                         error ? error : "unknown reply");
         v->has_gap = true;
         return;
     }

@@ -3,6 +3,7 @@
  *
  * Each request applies the rules anew.  A regular review does the same, so that the process knows
  * how long a condition has lasted.  A gateway sends its findings to all nodes, which list them too.
+ * Deciding allocates memory, and takes longer with more members.
  *
  * A worker's thread, unless noted.  Tested in t/integration/findings.py.
  */

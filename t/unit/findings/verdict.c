@@ -143,7 +143,7 @@ static const struct {
     const char *head, *reply[3]; /* NULL: a timeout */
 } clusters[] = {
     { "", .reply = { WELL, WELL, WELL } },
-    { "not_checked", "n1, n2: not checked", .reply = { WELL, NULL, "something else" } },
+    { "not_checked not_checked", "n1: not checked", .reply = { WELL, NULL, "something else" } },
     { "unconfirmed", .head = "sync_status no", .reply = { WELL, WELL, WELL } },
     { "dead", .reply = { DEAD, WELL, WELL } },
     { "", .reply = { WELL, DEAD, WELL } },
