@@ -92,7 +92,8 @@ def paused_node_is_named():
         names_first(cluster.node(0), "for cache-2")
         names_first(gateway, "for cache-2", "top", "--count", "1")
         tap.ok(cluster.node(2).logs("process: paused for about"), "its log says so")
-        seen = wait_until(lambda: (one := top(cluster.node(1)))["clients"] and one)
+        seen = wait_until(lambda: (one := top(cluster.node(1)))["clients"] and
+                          "web-1" in str(one["slow_commands"]) and one)
         busiest = seen["clients"][0]
         tap.is_([busiest["address"], busiest["gateway"]], ["127.0.0.1", "web-1"], "the client")
         slow = [(one["name"], one["primary"], one["key"]) for one in seen["slow_commands"]]
@@ -105,8 +106,12 @@ def retried_command_names_the_first_node():
         with Traffic(gateway, reads()) as traffic, stopped(cluster.node(2)):
             wait_until(lambda: traffic.longest > 0.1, AGREE)
             names_first(gateway, "for cache-2")
-        rows = b"".join(node.once(b"stats apps\r\n") for node in cluster.running())
-        tap.ok(b":primary cache-2" in rows and b"key%3A" not in rows, "-X hides the keys", rows)
+
+        def rows():
+            return b"".join(node.once(b"stats apps\r\n") for node in cluster.running())
+
+        is_reported = wait_until(lambda: b":primary cache-2" in rows())
+        tap.ok(is_reported and b"key%3A" not in rows(), "-X hides the keys", rows())
 
 
 def paused_replica_is_named():

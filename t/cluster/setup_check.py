@@ -114,12 +114,13 @@ def uneven_zones_and_optional_encryption_are_named(home):
 def gateway_that_bypasses_tenants_is_named(home):
     pools = pathlib.Path(home, "pools")
     pools.write_text("shop prefix=shop:\n")
-    with Cluster(1, join=None, pools_file=pools) as c, c.gateway("--node-id=old"), \
-            c.gateway("--node-id=shop", "--tenant=shop"):
-        says(c.node(0), "2 connected")
+    with Cluster(1, join=None, pools_file=pools) as c, c.gateway("--node-id=old"):
+        says(c.node(0), "1 connected")
         is_silent(c.node(0), "without tenants, a gateway needs no rights")
         pools.write_text("shop prefix=shop: users=shop\n")
-        says(c.node(0), "gateway old: clients have all rights")
+        with c.gateway("--node-id=shop", "--tenant=shop"):
+            says(c.node(0), "2 connected")
+            says(c.node(0), "gateway old: clients have all rights")
 
 
 if __name__ == "__main__":
