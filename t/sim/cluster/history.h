@@ -95,7 +95,6 @@ struct loss {
 struct history_key {
     uint64_t hash; /* store_hash() of its name */
     enum write_level level;
-    bool lacks_offers;      /* some nodes lack CAN_OFFERS, on which partition_check.h relies */
     usec_t exact_until; /* when its owners were absent, and could be given up; see exactness.h */
     struct key_log log;
 };
