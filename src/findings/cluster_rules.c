@@ -263,12 +263,15 @@ sync_check(struct finding_list *l, struct slice head)
 {
     struct slice share = stat_rows_find(head, "surviving_hits");
     struct slice worst = stat_rows_find(head, "worst_node");
+    double replicas = stat_rows_number(head, "replicas");
+    double acting = stat_rows_number(head, "acting");
 
     if (!slice_is(member_list_sync_status(head), "all")) {
         finding_list_add_if(l, FINDING_unconfirmed, true);
         finding_list_add_if(l, FINDING_out_of_sync, stat_rows_says(head, "dead", "0"));
-    } else if (is_said(share) && stat_rows_real(share) < FRAGILE &&
-               stat_rows_number(head, "replicas") > 1 && stat_rows_number(head, "acting") > 1) {
+    } else if (acting < replicas && replicas > 2) { /* the default of 2 also serves one node */
+        finding_list_add(l, FINDING_too_few_nodes, 0, "%.0f", replicas);
+    } else if (is_said(share) && stat_rows_real(share) < FRAGILE && replicas > 1 && acting > 1) {
         finding_list_add(l, FINDING_few_hits_survive, 0, "%.0f %%\t%.*s",
                          100 * stat_rows_real(share), FINDING_LIST_ARG(worst));
     }

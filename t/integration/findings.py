@@ -365,11 +365,11 @@ def quorum():
     with Machines(1, write_level="quorum", replicas=3, **NAMED) as c:
         shows(c.node(0), "quorum_few_nodes")
         c.add()
-        shows(c.node(0), "two_nodes quorum_without_disk", gone="quorum_few_nodes")
+        shows(c.node(0), "two_nodes too_few_nodes quorum_without_disk", gone="quorum_few_nodes")
         c.add()
         c.synced()
         set_all(c, "replicas=2", "rereplicate_after=0")
-        shows(c.node(0), "two_replicas", gone="two_nodes")
+        shows(c.node(0), "two_replicas", gone="two_nodes too_few_nodes")
         c.cut([0, 1], [2])
         shows(c.node(0), "quorum_few_replicas")
         shows(c.node(2), "quorum_no_majority")

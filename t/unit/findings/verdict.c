@@ -86,6 +86,8 @@ static const struct {
     { "crashed", "n1 has crashed 3 times", .n1 = "crashes 3,last_crash 9" },
     { "leaving", "n1 leaves", .n1 = "place leaving" },
     { "out_of_sync unconfirmed", .head = "sync_status no,surviving_hits 0.5" },
+    { "too_few_nodes", .head = "acting 2,replicas 3" },
+    { "", .head = "acting 1" },
     { "few_hits_survive", "only 80 %", .head = "surviving_hits 0.8" },
     { "", .head = "surviving_hits 0.8,replicas 1" },
     { "", .head = "surviving_hits -" },
