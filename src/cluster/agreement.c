@@ -40,14 +40,20 @@ poll_add(struct poll *p, const struct view_node *n, uint16_t index)
     p->count++;
 }
 
+static bool
+absent_counts(const struct view_node *n)
+{
+    return view_node_is_replaced(n) && !n->is_superseded && n->info.weight > 0 &&
+           cluster_config_is_known(&n->info.asks);
+}
+
 /* Counts the last request of a dead member that has lost its place. */
 static void
 poll_add_absent(struct poll *p, const struct view *v, uint16_t index)
 {
     const struct view_node *n = &v->node[index];
 
-    if (view_node_is_replaced(n) && !n->is_superseded && n->info.weight > 0 &&
-        cluster_config_is_known(&n->info.asks)) {
+    if (absent_counts(n)) {
         unsigned objects = p->unanimous & cluster_config_diff(p->first, &n->info.asks);
 
         p->objector =
@@ -127,4 +133,38 @@ agreement_of(const struct view *v)
         a.cause = p.unready;
     }
     return a;
+}
+
+static const struct rights_news_text *
+text_find(const struct rights_news *r, uint32_t digest)
+{
+    for (unsigned i = 0; i < r->count; i++) {
+        if (r->asked[i].digest == digest) {
+            return &r->asked[i];
+        }
+    }
+    return NULL;
+}
+
+struct rights_news
+agreement_find_asked(const struct view *v, const struct rights_news *const known[])
+{
+    struct rights_news r = { .names = NULL };
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        uint32_t digest = n->info.asks.of[CLUSTER_SET_POOLS];
+        const struct rights_news_text *text = NULL;
+
+        if (digest == v->config.values.of[CLUSTER_SET_POOLS] || text_find(&r, digest) != NULL ||
+            r.count == RIGHTS_NEWS_ASKED || !(agreement_counts(n) || absent_counts(n))) {
+            continue;
+        }
+        for (unsigned i = 0; text == NULL && known[i] != NULL; i++) {
+            text = text_find(known[i], digest);
+        }
+        if (text != NULL) {
+            r.asked[r.count++] = *text;
+        }
+    }
+    return r;
 }

@@ -32,6 +32,10 @@ struct agreement {
 };
 
 struct agreement agreement_of(const struct view *v);
+/* Returns the pools that members ask for instead of v->config, as far as the texts are among the
+ * known ones. That array ends with NULL. The result has no names. */
+struct rights_news agreement_find_asked(const struct view *v,
+                                        const struct rights_news *const known[]);
 
 /* True if the members are a majority of so many replicas, as quorum keys require. */
 static inline bool

@@ -265,6 +265,7 @@ packet_step(struct swim *s, const struct swim_event *ev)
         case GOSSIP_LINK:
         case GOSSIP_RELAYED:
         case GOSSIP_CONFIG:
+        case GOSSIP_RIGHTS:
             break;
         }
     }

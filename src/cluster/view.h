@@ -113,6 +113,7 @@ struct view {
     struct ring_terms terms;       /* next has their placement and replicas if is_reshaping */
     bool              is_reshaping; /* they are new and not suspended, and all entries are UP */
     struct cluster_config config;  /* the values in force; unknown: this node's own apply */
+    struct rights_news rights;     /* what narrows the rights that those give */
     uint64_t          asked;       /* the node_config.changes that this node has announced */
     struct ring      *ring;        /* over the nodes in the ring; its indices are those of node[] */
     struct ring      *next;        /* the next ring; equals ring if no keys are moving */

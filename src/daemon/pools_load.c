@@ -3,9 +3,9 @@
 #include "crypto/secret.h"
 #include "daemon/os/small_file.h"
 #include "node/auth/auth.h"
-#include "node/core/config_guard_pools.h"
 #include "node/core/node.h"
 #include "node/core/node_pools_table.h"
+#include "settings/login_names.h"
 #include "settings/pools_file.h"
 #include "settings/pools_print.h"
 #include "settings/settings_cluster.h"
@@ -25,16 +25,27 @@ user_may_exist(struct auth *users, struct slice name)
 
 struct names {
     struct auth *users;
-    const struct pools *before;
+    const struct pools *before; /* the last content, or NULL */
+    struct node *node;
 };
 
-/* A revoked login must not block other changes. */
+/* A revoked login must not block other changes. The login of an unknown name may be about to
+ * arrive, and must not have all rights until the file is read again. */
 static bool
 name_is_known(void *arg, struct slice name)
 {
     const struct names *known = arg;
+    struct buf line = { 0 };
 
-    return user_may_exist(known->users, name) || pools_find_tenant(known->before, name) != NULL;
+    if (user_may_exist(known->users, name) || pools_find_tenant(known->before, name) != NULL) {
+        return true;
+    }
+    bool has_line = login_names_add(&line, LOGIN_LIMITED, name);
+
+    node_rights_learn(known->node,
+                      has_line ? slice_of(line.ptr, line.len) : SLICE(LOGIN_NAMES_CLOSED));
+    buf_free(&line);
+    return false;
 }
 
 static err_t
@@ -47,7 +58,7 @@ file_read(const char *path, char *room, size_t *ret_len, struct err_detail *d)
     if (fd < 0) {
         return err_set(d, ERR_IO, "%s", strerror(errno));
     }
-    /* A pipe would read as an empty file on a reload, which gives all tenants all rights. */
+    /* A pipe would read as an empty file on a reload. */
     if (fstat(fd, &st) == 0 && !S_ISREG(st.st_mode)) {
         e = err_set(d, ERR_IO, "not a regular file");
     } else if ((e = small_file_read(fd, room, POOLS_TEXT_MAX + 1, ret_len)) != ERR_OK) {
@@ -57,15 +68,14 @@ file_read(const char *path, char *room, size_t *ret_len, struct err_detail *d)
     return e;
 }
 
-/* before: the last content, or NULL. A new tenant must be among the users, if there are any. */
+/* A new tenant must be among the users, if there are any. */
 static err_t
-text_load(struct settings *s, const char *path, struct auth *users, const struct pools *before,
-          struct err_detail *d)
+text_load(struct settings *s, const char *path, struct names known, struct err_detail *d)
 {
     struct pools_file f = { .write_levels = s->cluster.write_levels,
                             .write_level = (enum write_level)s->cluster.write_level,
                             .has_user = name_is_known,
-                            .arg = &(struct names){ users, before } };
+                            .arg = &known };
     struct err_detail why = { "out of memory" };
 
     s->pools_text = NULL;
@@ -85,7 +95,7 @@ text_load(struct settings *s, const char *path, struct auth *users, const struct
 err_t
 pools_load(struct settings *s, struct err_detail *d)
 {
-    return text_load(s, s->cluster.pools_file, NULL, NULL, d);
+    return text_load(s, s->cluster.pools_file, (struct names){ .users = NULL }, d);
 }
 
 err_t
@@ -93,7 +103,7 @@ pools_load_next(struct node *n, struct settings *next, const char *path, struct 
                 struct err_detail *d)
 {
     struct cluster_config values;
-    err_t e = text_load(next, path, users, n->pools.asked, d);
+    err_t e = text_load(next, path, (struct names){ users, n->pools.asked, n }, d);
 
     if (e) {
         return e;
@@ -104,7 +114,14 @@ pools_load_next(struct node *n, struct settings *next, const char *path, struct 
     if (t == NULL) {
         return err_set(d, ERR_NOMEM, "pools_file: out of memory");
     }
-    return config_guard_pools_check(n, t, d) ? ERR_IO : ERR_OK;
+    const struct pools *now = n->pools.asked;
+
+    if (next->pools_text == NULL && now != NULL && now->tenant_count > 0) {
+        return err_set(d, ERR_IO,
+                       "pools_file: without pools, all tenants would lose their rights; first "
+                       "remove the users from the pools");
+    }
+    return ERR_OK;
 }
 
 err_t
@@ -141,7 +158,7 @@ pools_load_warn(const struct node *n)
             pools_print_word(p->tenant[i].name, &name)) {
             log_line(LOG_LEVEL_WARNING,
                      "warning: pools_file names the unknown user %.*s; if that is a misspelled "
-                     "login, the login has all rights",
+                     "login, correct it",
                      (int)name.len, name.ptr);
         }
     }

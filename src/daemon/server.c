@@ -379,7 +379,7 @@ server_start(struct server *srv)
     /* Workers answer queued datagrams at once, and the load would undo a delete. */
     atomic_store(&srv->node->recovering,
                  srv->persist != NULL || flash_thread_is_loading(srv->flash));
-    srv->node->awaits_pools = cluster_io_wanted(srv->settings);
+    known_names_load(&srv->names, srv->node);
     config.read_pool = flash_thread_pool(srv->flash);
     if (worker_threads_start(&config, &srv->workers, &d) ||
         http_start(srv->http, srv->workers, &d)) {

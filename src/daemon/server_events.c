@@ -14,6 +14,7 @@
 #include "daemon/peer/keyring_file.h"
 #include "daemon/peer/peer_auth.h"
 #include "daemon/renewal.h"
+#include "node/auth/auth.h"
 #include "node/core/node.h"
 #include "node/stats/watch.h"
 #include "store/store.h"
@@ -184,6 +185,18 @@ server_require_encryption(struct node *n)
 
 /* Logs changed settings, wakes the threads that cache them, and relays "config spread". */
 static void
+server_follow_logins(struct server *srv)
+{
+    const char *users = auth_users(srv->node->auth);
+
+    known_names_save(&srv->names, srv->node);
+    if (users != srv->users) {
+        srv->users = users;
+        worker_threads_follow_settings(srv->workers);
+    }
+}
+
+static void
 server_follow_settings(struct server *srv)
 {
     struct node *n = srv->node;
@@ -242,7 +255,7 @@ server_events_poll(void *arg)
     gateway_io_poll(srv->gateway);
     if (srv->workers != NULL) {
         renewal_poll(srv->renewal);
-        rights_log_review(&srv->rights, srv->node);
+        server_follow_logins(srv);
         server_follow_settings(srv);
         worker_threads_wake(srv->workers, watches_take_ready(srv->node->watches));
     }

@@ -5,13 +5,13 @@
  */
 #pragma once
 #include "daemon/client/acceptor.h"
-#include "daemon/client/rights_log.h"
 #include "daemon/client/udp.h"
 #include "daemon/client/worker_rings.h"
 #include "daemon/client/worker_threads.h"
 #include "daemon/cluster/cluster_io.h"
 #include "daemon/cluster/gateway_io.h"
 #include "daemon/flash/flash_thread.h"
+#include "daemon/known_names.h"
 #include "daemon/memfile.h"
 #include "daemon/memfile_room.h"
 #include "daemon/os/startup.h"
@@ -36,7 +36,8 @@ struct server {
     struct settings       *settings;
     struct config_reload  *reload;
     struct renewal        *renewal;
-    struct rights_log      rights;
+    struct known_names     names;
+    const char            *users; /* auth_users() when the connections were last checked */
     struct member_query   *members;
     struct startup         startup;
     struct loop            loop;

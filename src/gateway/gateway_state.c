@@ -1,6 +1,7 @@
 #include "gateway/gateway_state.h"
 #include "base/hash.h"
 #include "cluster/agreement.h"
+#include "types/member_level.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -57,13 +58,16 @@ uint64_t
 gateway_state_digest(const struct view *v)
 {
     uint64_t sum = v->ring_digest + v->quorum.ring.epoch;
+    bool has_older = false; /* its digest lacks the rights, and gateways would get many states */
 
     if (!v->entries || v->ring_ops == 0 || v->self == VIEW_NO_NODE) {
         return 0;
     }
     for (uint16_t i = 0; i < v->count; i++) {
         sum += node_digest(&v->node[i]);
+        has_older |= v->node[i].state < MEMBER_DEAD && !member_can(&v->node[i].info, CAN_RIGHTS);
     }
+    sum += has_older ? 0 : 4 * (uint64_t)rights_news_digest(&v->rights);
     struct agreement a = agreement_of(v);
     /* A gateway that has its state from a node without the rules gets another. */
     bool has_rules = a.state != AGREEMENT_OLDER &&
@@ -93,9 +97,11 @@ gateway_state_write(const struct view *v, uint16_t label, usec_t now, struct buf
     struct gossip_message news = { .kind = GOSSIP_VOTE, .vote = &vote };
     struct gossip_message digest = { .kind = GOSSIP_DIGEST, .digest = gateway_state_digest(v) };
     struct gossip_message rules = { .kind = GOSSIP_CONFIG, .config = &v->config };
+    struct gossip_message rights = { .kind = GOSSIP_RIGHTS, .rights = &v->rights };
     bool ok = header_append(&v->node[v->self].info, label, out) &&
               gossip_codec_append(&digest, out) &&
               (!cluster_config_is_known(&v->config.values) || gossip_codec_append(&rules, out)) &&
+              (rights_news_digest(&v->rights) == 0 || gossip_codec_append(&rights, out)) &&
               (vote.ring.generation == 0 || gossip_codec_append(&news, out));
 
     for (uint16_t i = 0; ok && i < v->count; i++) {
@@ -175,6 +181,8 @@ message_take(const struct gossip_message *m, struct gateway_state *s)
         s->ring = m->vote->ring;
     } else if (m->kind == GOSSIP_CONFIG) {
         s->config = *m->config;
+    } else if (m->kind == GOSSIP_RIGHTS) {
+        s->rights = *m->rights;
     } else if (m->kind == GOSSIP_KEYS) {
         s->keys_stamp = m->stamp;
         s->keys = m->keys;

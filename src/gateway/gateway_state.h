@@ -21,6 +21,7 @@ struct gateway_state {
     struct vote_ring ring; /* generation 0: no voters decide it */
     struct ring_entries *entries;
     struct cluster_config config; /* in force on the sender; may be unknown */
+    struct rights_news rights;    /* empty if the sender is of an older release */
     struct view_node *node;       /* sorted by id, with room for one more */
     size_t count;
     usec_t keys_stamp;

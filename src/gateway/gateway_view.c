@@ -1,4 +1,5 @@
 #include "gateway/gateway_view.h"
+#include "cluster/agreement.h"
 
 struct view *
 gateway_view_first(const struct member_info *self, usec_t now)
@@ -38,6 +39,10 @@ gateway_view_new(const struct view *before, const struct member_info *self,
         v->config.values.of[CLUSTER_SET_REPLICAS] = v->replicas;
         v->config.values.of[CLUSTER_SET_PLACEMENT] = v->placement;
     }
+    const struct rights_news *known[] = { &s->rights, &before->rights, NULL };
+
+    v->rights = agreement_find_asked(v, known);
+    v->rights.names = s->rights.names != NULL ? s->rights.names : before->rights.names;
     return v;
 }
 

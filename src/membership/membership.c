@@ -213,6 +213,7 @@ ring_steps_run(struct membership *c, usec_t now)
         membership_stand_in_step(c);
     }
     membership_config_step(c, now);
+    membership_rights_step(c, now);
     membership_quorum_announce(c, now);
     membership_view_step(c, now);
 }

@@ -150,6 +150,17 @@ bool membership_config_lacks_rules(const struct membership *c);
 /* True if the member's state may bring them, or an announcement for which a change waits. */
 bool membership_config_awaits(const struct membership *c, const struct member_info *m);
 
+/* -- membership_rights.c ----------------------------------------------------------------------- */
+
+void membership_rights_step(struct membership *c, usec_t now);
+/* Sets v->rights. Call after membership_config_on_view(). */
+void membership_rights_on_view(struct membership *c, struct view *v, usec_t now);
+/* Takes the GOSSIP_RIGHTS of a state. */
+void membership_rights_heard(struct membership *c, const struct rights_news *news);
+/* Gets that message, which points to *room. Returns false if there is nothing to tell. */
+bool membership_rights_message(const struct membership *c, struct rights_news *room,
+                               struct gossip_message *ret);
+
 /* -- membership_group.c ------------------------------------------------------------------------ */
 
 /* Returns how many other nodes join at the same time; 0 unless this node's entry is JOINING. */

@@ -301,7 +301,7 @@ packet_read(struct membership *c, struct gossip_codec_reader *r, size_t max)
     return result == GOSSIP_CODEC_END;
 }
 
-/* True if the parsed state has more than a digest, an origin and keys. */
+/* True if the parsed state has more than a digest, an origin, rights and keys. */
 static bool
 state_is_whole(const struct membership *c)
 {
@@ -309,7 +309,7 @@ state_is_whole(const struct membership *c)
     size_t i = 0;
 
     while (i < c->message.count && (m[i].kind == GOSSIP_DIGEST || m[i].kind == GOSSIP_KEYS ||
-                                    m[i].kind == GOSSIP_ORIGIN)) {
+                                    m[i].kind == GOSSIP_ORIGIN || m[i].kind == GOSSIP_RIGHTS)) {
         i++;
     }
     return i < c->message.count;
@@ -368,6 +368,8 @@ packet_sort(struct membership *c, enum membership_way way, const struct gossip_c
             membership_superseded_heard(c, &m[i]);
         } else if (state && m[i].kind == GOSSIP_CONFIG) {
             membership_config_heard(c, m[i].config);
+        } else if (state && m[i].kind == GOSSIP_RIGHTS) {
+            membership_rights_heard(c, m[i].rights);
         } else if (m[i].kind == GOSSIP_LINK) {
             membership_unreachable_received(c, from, &m[i], now);
         } else if (m[i].kind == GOSSIP_KEYS) {

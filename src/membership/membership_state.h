@@ -84,6 +84,15 @@ struct membership_config_state {
     bool                  needs_leases; /* its target has keys at level quorum */
 };
 
+/* See membership_rights.c. */
+struct membership_rights {
+    struct rights_news heard;  /* by the last push/pull that had other pools */
+    uint32_t           digest; /* of those of the latest view */
+    bool               may_differ; /* from the digest of a member */
+    unsigned           called; /* index in the view */
+    usec_t             call_at;
+};
+
 /* See membership_disk.c. */
 struct membership_disk {
     struct membership_rings votes;        /* of its last run */
@@ -345,6 +354,7 @@ struct membership {
     struct membership_clock    clock;
     struct membership_complete complete;
     struct membership_config_state config;
+    struct membership_rights   rights;
     struct membership_disk     disk;
     struct membership_exchange exchange;
     struct membership_facts    facts;

@@ -268,7 +268,8 @@ membership_write_state(struct membership *c, bool calls, bool secret, const stru
     bool unsure = calls && self_is_unsure(c);
     bool refuses = !calls && c->exchange.is_refused;
     bool whole = is_whole(c, calls, to);
-    struct gossip_message origin;
+    struct gossip_message origin, rights;
+    struct rights_news room;
     bool has_origin = membership_identity_origin(c, calls && whole ? to : NULL, &origin);
 
     assert(whole || !unsure);
@@ -278,7 +279,8 @@ membership_write_state(struct membership *c, bool calls, bool secret, const stru
     }
     if (!state_open(c, c->self.nonce, out) || (!unsure && !gossip_codec_append(&digest, out)) ||
         (has_origin && !gossip_codec_append(&origin, out)) ||
-        (whole && !state_add_all(c, out))) {
+        (whole && !state_add_all(c, out)) ||
+        (membership_rights_message(c, &room, &rights) && !gossip_codec_append(&rights, out))) {
         return false;
     }
     /* The keys come last, so that no reallocation leaves a copy in freed memory. */

@@ -23,7 +23,7 @@ membership_view_cares(const struct membership *c, const struct member_info *m)
            old->version_max != m->version_max || old->features != m->features ||
            old->keys != m->keys || old->voter_run != m->voter_run || old->search != m->search ||
            cluster_config_diff(&old->asks, &m->asks) != 0 || old->unsaved != m->unsaved ||
-           (c->view->is_reshaping && old->ready != m->ready) ||
+           old->rights != m->rights || (c->view->is_reshaping && old->ready != m->ready) ||
            strcmp(old->host, m->host) != 0 || strcmp(old->zone, m->zone) != 0 ||
            strcmp(old->name, m->name) != 0 || strcmp(old->release, m->release) != 0;
 }
@@ -201,6 +201,7 @@ membership_view_step(struct membership *c, usec_t now)
     }
     membership_superseded_on_view(c, v, now); /* the agreement on settings reads its result */
     membership_config_on_view(c, v, now);
+    membership_rights_on_view(c, v, now);
     membership_anti_entropy_on_view(c, v, now);
     membership_former_keys_on_view(c, v, now);
     membership_stand_in_on_view(c, v, now);

@@ -241,7 +241,6 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
     memset(n, 0, sizeof *n);
     n->settings = settings;
     n->config.awaits_fsync = strcmp(settings->disk.fsync, "always") == 0;
-    n->pools.has_user = auth_has_user;
     n->facts = *facts;
     atomic_store_explicit(&n->accepting, 1, memory_order_relaxed);
     n->store = store_new(&config, d);

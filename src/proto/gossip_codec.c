@@ -86,6 +86,9 @@ put_info(char *p, const struct member_info *i)
     }
     p = i->voter_run != 0 || asks ? put(p, i->voter_run, 8) : p;
     p = asks ? put(config_codec_write_values(p, &i->asks), flags, 1) : p;
+    if (asks && i->rights != 0) {
+        return put(put(p, i->asks.of[CLUSTER_SET_POOLS], 4), i->rights, 4);
+    }
     return asks ? config_codec_write_digest(p, &i->asks) : p;
 }
 
@@ -120,6 +123,7 @@ get_info(struct input *in, struct member_info *ret)
         ret->search = (uint8_t)(ret->unsaved >> SEARCH_SHIFT);
         ret->unsaved &= CLUSTER_CONFIG_ALL;
         config_codec_read_digest(in, &ret->asks);
+        ret->rights = in->rest.len >= 4 ? (uint32_t)get(in, 4) : 0;
     }
     in->bad |= ret->id == 0 || ret->phase > PHASE_LEFT || ret->version_min > ret->version_max;
 }
@@ -399,6 +403,8 @@ put_body(char *p, const struct gossip_message *m)
         return put_relayed(p, m);
     case GOSSIP_CONFIG:
         return config_codec_write(p, m->config);
+    case GOSSIP_RIGHTS:
+        return config_codec_write_rights(p, m->rights);
     }
     return p;
 }
@@ -414,7 +420,12 @@ gossip_codec_write(const struct gossip_message *m, char *out, size_t size)
     }
     p = put_body(p + TLV, m);
     (void)put(put(out, m->kind, 1), (size_t)(p - out) - TLV, 2);
-    p = m->kind == GOSSIP_CONFIG ? config_codec_write_pools(p, m->config) : p;
+    if (m->kind == GOSSIP_CONFIG) {
+        p = config_codec_write_text(p, cluster_config_pools(m->config));
+    }
+    for (unsigned i = 0; m->kind == GOSSIP_RIGHTS && i <= m->rights->count; i++) {
+        p = config_codec_write_text(p, rights_news_text(m->rights, i));
+    }
     assert(p == out + n);
     return n;
 }
@@ -504,6 +515,17 @@ get_ping(struct input *in, struct gossip_message *m)
     }
 }
 
+static void
+get_digests(struct input *in, struct gossip_message *m)
+{
+    if (m->kind == GOSSIP_DIGEST) {
+        m->digest = get(in, 8);
+    } else {
+        m->seq = (uint32_t)get(in, 4);
+    }
+    m->ring_digest = get(in, 8);
+}
+
 /* Reads the body of a known message type; ignores trailing bytes. */
 static void
 body_read(struct input *in, struct gossip_message *m, struct gossip_codec_reader *r)
@@ -551,19 +573,18 @@ body_read(struct input *in, struct gossip_message *m, struct gossip_codec_reader
         get_op(in, &m->op);
         break;
     case GOSSIP_DIGEST:
-        m->digest = get(in, 8);
-        m->ring_digest = get(in, 8);
-        break;
     case GOSSIP_AGREE:
     case GOSSIP_AGREED:
-        m->seq = (uint32_t)get(in, 4);
-        m->ring_digest = get(in, 8);
+        get_digests(in, m);
         break;
     case GOSSIP_KEYS:
         get_keys(in, m);
         break;
     case GOSSIP_CONFIG:
         m->config = config_codec_read(in, r->rest, &r->config);
+        break;
+    case GOSSIP_RIGHTS:
+        m->rights = config_codec_read_rights(in, r->rest, &r->rights);
         break;
     }
 }
@@ -583,7 +604,7 @@ gossip_codec_next(struct gossip_codec_reader *r, struct gossip_message *ret)
         }
         r->rest = slice_from(in.rest, (size_t)len);
         if ((type < GOSSIP_PING || type > GOSSIP_CLOCK) &&
-            (type < GOSSIP_VOTE || type > GOSSIP_CONFIG)) {
+            (type < GOSSIP_VOTE || type > GOSSIP_RIGHTS)) {
             continue;
         }
         in.rest.len = (size_t)len;

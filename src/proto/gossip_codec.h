@@ -62,6 +62,7 @@ struct gossip_codec_reader {
     struct member_info         info; /* of the message read last */
     struct vote_message        vote; /* of the last GOSSIP_VOTE */
     struct cluster_config      config; /* of the last GOSSIP_CONFIG */
+    struct rights_news         rights; /* of the last GOSSIP_RIGHTS */
 };
 
 /* Reads the header.  After GOSSIP_CODEC_SEALED, r->rest is ciphertext, key id and tag. */

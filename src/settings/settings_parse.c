@@ -3,6 +3,7 @@
  *
  * Tested in t/unit/settings/settings.c.
  */
+#include "settings/login_names.h"
 #include "settings/settings.h"
 
 #include "base/lines.h"
@@ -523,6 +524,7 @@ settings_check(const struct settings *s, struct err_detail *d)
     if (!e && s->auth.tenant[0] != '\0' && !settings_is_gateway(s)) {
         e = err_set(d, ERR_INVALID, "tenant is only for a gateway (weight=0)");
     }
+    e = e ? e : login_names_check_list(s->auth.operators, d);
     return e ? e : settings_check_tls(s, d);
 }
 

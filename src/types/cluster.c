@@ -93,7 +93,7 @@ addr_size(const struct addr *a)
 static size_t
 info_size(const struct member_info *i)
 {
-    size_t pools = i->asks.of[CLUSTER_SET_POOLS] != 0 ? 4 : 0;
+    size_t pools = i->rights != 0 ? 4 + 4 : i->asks.of[CLUSTER_SET_POOLS] != 0 ? 4 : 0;
     size_t asks = cluster_config_is_known(&i->asks) ? CLUSTER_CONFIG_BYTES + 1 + pools : 0;
     size_t optional =
         strlen(i->name) + strlen(i->release) + (i->voter_run != 0 || asks > 0 ? 8 + asks : 0);
@@ -108,14 +108,30 @@ vote_ring_size(const struct vote_ring *r)
     return 1 + (r->generation == 0 ? 0 : 4 + 5 * 8 + (size_t)r->voter_count * 16);
 }
 
+/* Encoded size of a text that follows its message in parts. */
+static size_t
+parts_size(struct slice text)
+{
+    return (text.len + CLUSTER_CONFIG_PART - 1) / CLUSTER_CONFIG_PART * TLV + text.len;
+}
+
 static size_t
 config_size(const struct cluster_config *c)
 {
-    size_t len = cluster_config_pools(c).len;
-    size_t parts = (len + CLUSTER_CONFIG_PART - 1) / CLUSTER_CONFIG_PART;
+    size_t pools = parts_size(cluster_config_pools(c));
 
-    return TLV + CLUSTER_CONFIG_BYTES + 2 + strlen(c->write_levels) +
-           (len > 0 ? 4 + parts * TLV + len : 0);
+    return TLV + CLUSTER_CONFIG_BYTES + 2 + strlen(c->write_levels) + (pools > 0 ? 4 + pools : 0);
+}
+
+static size_t
+rights_size(const struct rights_news *r)
+{
+    size_t size = TLV;
+
+    for (unsigned i = 0; i <= r->count; i++) {
+        size += 4 + parts_size(rights_news_text(r, i));
+    }
+    return size;
 }
 
 size_t
@@ -155,6 +171,8 @@ gossip_size(const struct gossip_message *m)
         return TLV + 8 + 8 + 8 + 1;
     case GOSSIP_CONFIG:
         return config_size(m->config);
+    case GOSSIP_RIGHTS:
+        return rights_size(m->rights);
     case GOSSIP_ORIGIN:
         return TLV + 8 + 4 + 1;
     case GOSSIP_KEYS:

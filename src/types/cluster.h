@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/slice.h"
 #include "types/cluster_config.h"
+#include "types/rights_news.h"
 #include "types/vote.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -121,6 +122,7 @@ struct member_info {
     struct cluster_values asks;      /* by its own settings */
     uint32_t            unsaved;     /* the set of those that a restart would change */
     uint8_t             search;      /* enum member_search; sent only with asks */
+    uint32_t            rights;      /* rights_news_digest() of what it knows; likewise */
 };
 
 #define CLUSTER_NAME_MAX (CLUSTER_HOST_MAX + 9) /* bytes of "[host]:65535" and its NUL */
@@ -275,6 +277,7 @@ enum gossip_kind {
     GOSSIP_RELAYED,  /* ring_digest; from, id: the two ends, with a third node between them; seq:
                         GOSSIP_AGREE or GOSSIP_AGREED, which it stands for. Only in a datagram */
     GOSSIP_CONFIG,   /* config: the sender's values in force. Only in a state */
+    GOSSIP_RIGHTS,   /* rights: what narrows them. Only in a state */
 };
 
 struct gossip_message {
@@ -294,6 +297,7 @@ struct gossip_message {
     struct slice              keys;        /* as from keyring_pack(); borrowed like info */
     const struct vote_message *vote;       /* borrowed like info */
     const struct cluster_config *config;   /* likewise */
+    const struct rights_news  *rights;     /* likewise */
 };
 
 #define GOSSIP_PACKET_MAX 1232 /* bytes of a datagram: fits every path of IPv6, in tunnels too */

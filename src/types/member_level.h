@@ -39,6 +39,7 @@ enum member_capability {
     CAN_TRANSACTIONS = 4, /* takes commands with CMD_TRANSACTION */
     /* 0.5.0 */
     CAN_FINDINGS = 5, /* takes the findings of a gateway */
+    CAN_RIGHTS = 5,   /* spreads types/rights_news.h */
 };
 
 /* The bits of features that each level has added. The releases test them one by one. */

@@ -132,9 +132,10 @@ def open_connections_follow_the_pools():
             write(node, {b"secret:2": b"7", b"own:1": b"7"})
             tap.ok(b"key=own" in watcher.line(), "its watcher sees only its keys")
             f.change(POOLS, node)
-            tap.ok(node.logs("admin would get all rights"), "a user cannot leave its last pool")
+            tap.ok(wait_until(lambda: b"no pool names" in conn.ask(b"mg own:1\r\n")),
+                   "without its last pool, it has no rights")
             f.change(POOLS.replace("users=bank,both", "users=bank,both,admin"), node)
-            tap.ok(wait_until(lambda: conn.ask(b"mg secret:1\r\n") == b"HD\r\n"), "but it can move")
+            tap.ok(wait_until(lambda: conn.ask(b"mg secret:1\r\n") == b"HD\r\n"), "it gets another")
             tap.is_(upload.get(b"secret:1"), b"7", "the key has its old value")
         tap.ok(node.logs("clients without a login have all rights"), "optional logins are logged")
 
@@ -151,12 +152,12 @@ def tenant_has_no_further_rights_while_it_comes_or_goes():
         with User(node, "new").conn() as conn, User(node, "new").conn() as idle:
             tap.ok(conn.ask(b"mg secret:1\r\n").startswith(DENIED), "it reaches no other pool")
             tap.is_(conn.ask(b"mg new:1\r\n"), b"EN\r\n", "but its own")
-            f.users.write_text(users)
+            f.users.write_text(users.replace("guest:pw\n", "new:pw\n"))
             f.change(POOLS + "new prefix=newer: users=new\n", node)
             tap.ok(wait_until(lambda: conn.ask(b"mg newer:1\r\n") == b"EN\r\n"),
                    "a revoked login blocks no change")
             f.change("", node)
-            tap.ok(node.logs("all tenants would get all rights"), "an empty file is refused")
+            tap.ok(node.logs("all tenants would lose their rights"), "an empty file is refused")
             f.change(POOLS, node)
             tap.ok(wait_until(lambda: b"no pool names" in conn.ask(b"mg secret:1\r\n")),
                    "the connection of a removed tenant has no rights")
@@ -184,10 +185,10 @@ def gateway_fails_closed():
         c.leave(0)
         with c.gateway("--tenant=shop", "--http=127.0.0.1:0", "-U", udp) as gateway, \
                 tenants.files() as own, c.gateway(own.options[1]) as other:
-            tap.ok(b"access denied until" in gateway.once(b"get shop:1\r\n"), "without a state")
+            tap.is_(gateway.once(b"get shop:1\r\n"), b"END\r\n", "without a state, a get misses")
             said = User(other, "shop").say(b"flush_all\r\nverbosity 1\r\nget a\r\n")
-            tap.ok(said.count(b"access denied until") == 1 and said.endswith(b"OK\r\nEND\r\n"),
-                   "a login cannot flush, may repair the gateway, and misses", said)
+            tap.ok(said.count(b"access denied until") == 2 and said.endswith(b"\r\nEND\r\n"),
+                   "a login cannot flush or change a setting, and misses", said)
             c.restart(0)
             tap.ok(gateway.logs("no pool names the tenant shop"), "the log")
             tap.is_(gateway.once(b"get a\r\nflush_all\r\n").count(b"no pool names"), 2, "the error")
@@ -209,7 +210,7 @@ def gateway_fails_closed():
                 DENIED + b":")), "the other gateway has the pools")
             f.users.write_text("admin:pw\n")
             f.change("a prefix=a\n", c.node(0))
-            tap.ok(other.logs('no pool names the user "rest" any more'), "and warns of its logins")
+            tap.ok(other.logs("the login rest has no rights"), "and reports its former tenants")
 
 
 if __name__ == "__main__":

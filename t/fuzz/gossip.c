@@ -66,6 +66,10 @@ check_message(const struct gossip_message *m)
         assert(cluster_config_is_sound(&m->config->values) &&
                strlen(m->config->write_levels) <= CLUSTER_CONFIG_TEXT_MAX);
         break;
+    case GOSSIP_RIGHTS:
+        assert(m->rights->count <= RIGHTS_NEWS_ASKED &&
+               (m->rights->count == 0 || m->rights->asked[0].pools[0] != '\0'));
+        break;
     case GOSSIP_RELAYED:
         assert(m->from != m->id && (m->seq == GOSSIP_AGREE || m->seq == GOSSIP_AGREED));
         break;

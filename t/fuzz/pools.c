@@ -1,10 +1,12 @@
 /*
  * pools.c - fuzzes pools_file, and replies to "stats pools": a valid file prints as one with the
- * same meaning, and any part of the input finds the pool of its longest prefix.
+ * same meaning, and any part of the input finds the pool of its longest prefix. Also fuzzes the
+ * lists and the known names of logins.
  *
- * parser: src/settings/pools_file.c src/encoding/pool_sum.c
+ * parser: src/settings/pools_file.c src/encoding/pool_sum.c src/settings/login_names.c
  */
 #include "encoding/pool_sum.h"
+#include "settings/login_names.h"
 #include "settings/pools_file.h"
 #include "settings/pools_print.h"
 
@@ -63,6 +65,36 @@ report_check(struct slice text)
     buf_free(&out);
 }
 
+static void
+names_check(struct slice text)
+{
+    struct buf list = { 0 }, lines = { 0 };
+    struct login_name n;
+    const char *names = NULL;
+
+    assert(buf_add(&list, text.ptr, text.len) && buf_add(&list, "", 1));
+    bool is_valid = login_names_check_list(list.ptr, NULL) == ERR_OK;
+
+    for (struct slice rest = login_names_text(list.ptr); login_names_take_listed(&rest, &n);) {
+        assert(lines.len > 1000 || login_names_list_has(list.ptr, n.name));
+        assert(login_names_add(&lines, LOGIN_TENANT, n.name));
+    }
+    assert(!is_valid || list.ptr[0] == '\0' || lines.len > 0);
+    for (struct slice rest = text; login_names_take(&rest, &n);) {
+        assert(n.mark >= LOGIN_OPERATOR && n.mark <= LOGIN_TENANT);
+    }
+    assert(login_names_of_line(text).len <= text.len);
+    if (text.len <= 10) { /* a merged text is kept for ever */
+        assert(login_names_merge(&names, text));
+        assert(login_names_merge(&names, slice_of(lines.ptr, lines.len)));
+        const char *once = names;
+
+        assert(login_names_merge(&names, text) && names == once);
+    }
+    buf_free(&list);
+    buf_free(&lines);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
@@ -91,5 +123,6 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     }
     pools_free(p);
     report_check(text);
+    names_check(text);
     return 0;
 }

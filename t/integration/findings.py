@@ -213,6 +213,20 @@ def tenants():
         shows(node, gone="node_unrestricted")
 
 
+def logins():
+    """Clients without a login may still look."""
+    users, conf = path("ops:pw\nshop:pw\nstray:pw\n"), path("")
+    with Server(HTTP, "-Y", users, "--require-login=no", f"--config={conf}",
+                "--pools-file", path("shop prefix=shop: users=shop\n")) as server:
+        shows(server, "login_unrestricted")
+        conf.write_text("operators = ops, opps\n")
+        shows(server, "login_without_rights operator_unknown", gone="login_unrestricted")
+        conf.write_text("threads = 4\n")
+        shows(server, "operators_missing", gone="operator_unknown")
+        conf.write_text("operators = ops,stray\n")
+        shows(server, gone="operators_missing login_without_rights")
+
+
 def gateway_that_is_not_asked():
     """It pings each node only every 10 s.  Then it has more findings than a report has room for."""
     names = [f"team{number}" for number in range(8)]
@@ -423,8 +437,8 @@ def changes():
 if __name__ == "__main__":
     if verdicts.run([slow_node, flash, tenants, broken_link, quorum, deaths, links_and_clocks,
                      changes, seeds, memory_and_connections, encryption, pools_and_prefixes, disk,
-                     gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit],
-                    at_once=6):
+                     gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit,
+                     logins], at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")
     tap.done()

@@ -96,7 +96,7 @@ def saved_pools_stay_in_force():
                 problem = end(c)
                 tap.ok(not problem, "all nodes end", problem)
                 c.more["program"] = PROGRAM
-                f.change("other prefix=other\n")
+                f.change(POOLS + "\nfurther prefix=further\n")
                 for index in range(3):
                     c.restart(index, pools_file=None if index else f.pools)
                 c.agree()

@@ -74,8 +74,7 @@ def invalid_file_changes_nothing():
         for path, text, error in (
                 (POOLS, "b prefix=b\nc prefix=b\n", 'line 2: prefix "b" is already in pool b'),
                 (POOLS, "a prefix=a users=shpo\n", 'line 1: unknown user "shpo"'),
-                (POOLS, "a prefix=a\n", "the user shop would get all rights"),
-                (CONF, base, "all tenants would get all rights")):
+                (CONF, base, "all tenants would lose their rights")):
             reload(s, path, text)
             tap.ok(s.logs(error), error, s.stderr())
             tap.is_(figures(c, "a", "options"), ["prefix=a near=1s users=shop"], "the pools stay")

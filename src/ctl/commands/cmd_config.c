@@ -53,7 +53,7 @@ wrong_add(struct text_table *wrong, const char *path, unsigned line, const struc
     text_table_add(wrong, slice_of(path, strlen(path)));
 }
 
-/* Checks the pools that the settings of the file at path name. */
+/* Checks the pools and logins that the settings of the file at path name. */
 static void
 pools_check(const struct settings *s, const char *path, struct text_table *wrong,
             struct text_table *warnings)
@@ -67,7 +67,7 @@ pools_check(const struct settings *s, const char *path, struct text_table *wrong
     if (s->auth.auth_file[0] != '\0' && file_read(s->auth.auth_file, &users, &why)) {
         text_table_add(warnings, SLICE("auth_file cannot be read, so users are not checked"));
     }
-    if (file_read(check.path, &text, &why)) {
+    if (check.path[0] != '\0' && file_read(check.path, &text, &why)) {
         wrong_add(wrong, path, 0, &why);
     } else {
         check.text = stat_query_of(&text);
@@ -111,7 +111,7 @@ text_check(const char *path, struct slice text, struct text_table *wrong,
                               listen_addr_check(s.net.listen, &why))) {
         wrong_add(wrong, path, 0, &why);
     }
-    if (s.cluster.pools_file[0] != '\0') {
+    if (s.cluster.pools_file[0] != '\0' || s.auth.operators[0] != '\0') {
         pools_check(&s, path, wrong, warnings);
     }
     for (unsigned i = 0; wrong->cells == 0 && (warning = settings_warning(&s, i)) != NULL; i++) {

@@ -2,6 +2,7 @@
 #include "ctl/commands/pools_check.h"
 #include "base/lines.h"
 #include "findings/finding_text.h"
+#include "settings/login_names.h"
 #include "settings/pools_file.h"
 #include "settings/pools_warning.h"
 
@@ -33,10 +34,7 @@ user_exists(void *arg, struct slice name)
     bool exists = rest.len == 0 || lines_begin(&rest, NULL);
 
     while (!exists && rest.len > 0) {
-        struct slice line = lines_take(&rest);
-        const char *colon = memchr(line.ptr, ':', line.len);
-
-        exists = colon != NULL && slice_eq(name, slice_of(line.ptr, (size_t)(colon - line.ptr)));
+        exists = slice_eq(name, login_names_of_line(lines_take(&rest)));
     }
     return exists;
 }
@@ -71,6 +69,33 @@ sizes_check(struct pools_check *c, const struct pools *p, const struct settings 
     }
 }
 
+/* Names the logins that a server with these files would report. */
+static void
+logins_check(struct pools_check *c, const struct pools *p, const struct settings *s,
+             struct finding_list *l)
+{
+    const char *operators = s->auth.operators;
+    struct slice rest = c->users, listed = login_names_text(operators);
+    struct login_name named;
+    /* A gateway without the file gets its pools from the nodes. */
+    bool limits = p->tenant_count > 0 || (listed.len > 0 && settings_holds_keys(s));
+
+    while (limits && rest.len > 0 && !lines_begin(&rest, NULL)) {
+        struct slice user = login_names_of_line(lines_take(&rest));
+
+        if (user.len > 0 && !pools_find_tenant(p, user) && !login_names_list_has(operators, user)) {
+            finding_list_add(
+                l, listed.len > 0 ? FINDING_login_without_rights : FINDING_login_unrestricted, 0,
+                "%.*s", FINDING_LIST_ARG(user));
+        }
+    }
+    while (login_names_take_listed(&listed, &named)) {
+        if (!user_exists(c, named.name)) {
+            finding_list_add(l, FINDING_operator_unknown, 0, "%.*s", FINDING_LIST_ARG(named.name));
+        }
+    }
+}
+
 unsigned
 pools_check_run(struct pools_check *c, const struct settings *s)
 {
@@ -82,24 +107,26 @@ pools_check_run(struct pools_check *c, const struct settings *s)
                             .arg = c };
     struct pools *p = pools_file_parse(&f);
     unsigned tenants = p != NULL ? p->tenant_count : 0;
+    struct finding_list l = { .row = NULL };
+    char text[FINDING_TEXT_MAX];
+    unsigned outer;
 
     if (p != NULL) {
         sizes_check(c, p, s);
     }
     for (unsigned id = 0; p != NULL && f.errors == 0 && id < p->id_count; id++) {
-        struct finding_list l = { .row = NULL };
-        char text[FINDING_TEXT_MAX];
-        unsigned outer;
-
         if (pools_warning_of(p, id, &outer)) {
             finding_list_add(&l, FINDING_pool_without_tenants, 0, "%s\t%s", p->pool[id].name,
                              p->pool[outer].name);
         }
-        if (l.count > 0) {
-            text_table_add(c->warnings, slice_of(text, strlen(finding_text_line(l.row, text))));
-        }
-        finding_list_fini(&l);
     }
+    if (p != NULL && f.errors == 0) {
+        logins_check(c, p, s, &l);
+    }
+    for (size_t i = 0; i < l.count; i++) {
+        text_table_add(c->warnings, slice_of(text, strlen(finding_text_line(&l.row[i], text))));
+    }
+    finding_list_fini(&l);
     c->wrong->failed |= p == NULL;
     pools_free(p);
     return tenants;

@@ -1,3 +1,4 @@
+#define _GNU_SOURCE /* memmem() */
 #include "daemon/client/auth_file.h"
 #include "base/buf.h"
 #include "base/lines.h"
@@ -10,6 +11,7 @@
 #include "node/core/node.h"
 #include "node/core/worker.h"
 #include "node/session/login.h"
+#include "settings/login_names.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -64,11 +66,14 @@ blanks_warn(const char *name, struct slice text)
 {
     for (unsigned number = 1; text.len > 0; number++) {
         struct slice line = lines_take(&text);
-        const char *colon = line.len > 0 ? memchr(line.ptr, ':', line.len) : NULL;
-        size_t user_len = colon ? (size_t)(colon - line.ptr) : 0;
+        struct slice user = login_names_of_line(line);
 
-        if (colon && (has_blank_end(slice_of(line.ptr, user_len)) ||
-                      has_blank_end(slice_from(line, user_len + 1)))) {
+        if (user.len > 0 && memmem(line.ptr, line.len, " #", 2) != NULL) {
+            log_line(LOG_LEVEL_WARNING, "warning: auth_file: line %u of %s: a comment needs a line "
+                     "of its own; this \"#\" counts as part of the value", number, name);
+        }
+        if (user.len > 0 &&
+            (has_blank_end(user) || has_blank_end(slice_from(line, user.len + 1)))) {
             log_line(LOG_LEVEL_WARNING, "warning: auth_file: line %u of %s: name or password "
                      "begins or ends with whitespace; it counts as part of the value",
                      number, name);
@@ -158,13 +163,13 @@ auth_file_reload(struct node *n, struct err_detail *d)
     }
     e = logins_read(n->settings, n->auth, &loaded, d);
     if (!e) {
-        log_line(LOG_LEVEL_INFO, "auth: %u users loaded; authenticated connections stay open",
+        log_line(LOG_LEVEL_INFO, "auth: %u users loaded; removed users lose their connections",
                  loaded.count);
     }
     if (loaded.removed > 0) {
         log_line(LOG_LEVEL_WARNING,
                  "auth: a password was removed, but its connections stay logged in; if it has "
-                 "leaked, restart this process");
+                 "leaked, remove the user for a moment or restart this process");
     }
     return e;
 }

@@ -38,6 +38,7 @@ struct client_conns {
     unsigned               shaking; /* clients in that thread */
     bool                   ending;     /* the node is shutting down */
     bool                   requires_login; /* at the last change of the settings */
+    const char            *users;          /* auth_users(), likewise */
     unsigned               encrypt;    /* cluster_encrypt, likewise */
     usec_t                 fault_next; /* earliest time to log the next TLS failure */
     unsigned               faults_missed; /* TLS failures not logged */

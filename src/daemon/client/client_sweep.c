@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "daemon/client/client_conn.h"
 #include "daemon/peer/peer_auth.h"
+#include "node/auth/auth.h"
 #include "node/core/node.h"
 #include "node/core/worker.h"
 
@@ -96,6 +97,17 @@ clients_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
     }
 }
 
+static void
+clients_close_removed(struct client_conns *all)
+{
+    for (struct client_conn *c = all->first, *next; c != NULL; c = next) {
+        next = c->next;
+        if (c->phase == CLIENT_STREAM && session_has_lost_login(c->session)) {
+            stream_kill(&c->stream);
+        }
+    }
+}
+
 void
 client_sweep_follow_settings(struct client_conns *all)
 {
@@ -111,6 +123,10 @@ client_sweep_follow_settings(struct client_conns *all)
         all->encrypt = encrypt;
         all->requires_login = requires_login;
         clients_on_sweep(all->loop->ev, &all->sweep, 0);
+    }
+    if (auth_users(n->auth) != all->users) {
+        all->users = auth_users(n->auth);
+        clients_close_removed(all);
     }
 }
 

@@ -1,7 +1,6 @@
 #include "daemon/client/rights_log.h"
 #include "base/log.h"
 #include "node/auth/login_check.h"
-#include "node/core/tenant.h"
 #include "node/stats/own_findings.h"
 
 #define LINES_MAX 2 /* of a worker, for log_limit_allow() */
@@ -54,31 +53,4 @@ rights_log_refusals(struct log_limit *limit, struct worker *w)
     }
     limit->missed += note->count - 1;
     note->count = 0;
-}
-
-static void
-former_tenants_log(const struct pools *before, const struct pools *now, struct auth *users)
-{
-    for (unsigned i = 0; i < before->tenant_count; i++) {
-        struct slice name = before->tenant[i].name;
-        char text[LOG_QUOTE_MAX];
-
-        if (users != NULL && pools_find_tenant(now, name) == NULL &&
-            (auth_get_lookup(users) != NULL || auth_has_user(users, name))) {
-            log_line(LOG_LEVEL_WARNING,
-                     "auth: no pool names the user %s any more; its logins now have all rights",
-                     log_quote(name, text));
-        }
-    }
-}
-
-void
-rights_log_review(struct rights_log *l, const struct node *n)
-{
-    const struct pools *pools = settings_pools(n->settings);
-
-    if (l->pools != NULL && l->pools != pools && tenant_of_gateway(n).len == 0) {
-        former_tenants_log(l->pools, pools, n->auth);
-    }
-    l->pools = pools;
 }

@@ -58,6 +58,7 @@ view_reclaim_publish(struct view_reclaim *all, struct view *v)
         /* If this fails, the workers try again. */
         (void)node_pools_table_get(&all->node->pools.tables, all->node->settings, &v->config);
     }
+    node_rights_prepare(all->node, v);
     atomic_store_explicit(&all->node->view, v, memory_order_release);
     view_reclaim_sweep(all);
 }

@@ -10,6 +10,7 @@
 #include "daemon/http/http_body.h"
 #include "daemon/http/http_listener.h"
 #include "daemon/http/http_stream.h"
+#include "node/auth/auth.h"
 #include "node/auth/login_throttle.h"
 #include "node/core/node.h"
 #include "node/core/tenant.h"
@@ -356,6 +357,9 @@ http_on_request(void *arg, struct MHD_Connection *connection, const char *url, c
         v->barred = http_is_barred(h, connection, &q);
         http_read_head(connection, method, v, &q);
         return http_begin(h, connection, &q, v);
+    }
+    if (v->known && auth_has_removed(h->config.node->auth, v->user.tenant->login)) {
+        return MHD_NO; /* while it sent the body */
     }
     http_conns_note(&h->port.conns, connection, 0);
     http_body_answer(&h->bodies, &v->body, &q, &r);

@@ -1,6 +1,8 @@
 #define _GNU_SOURCE /* POLLRDHUP */
 #include "daemon/http/http_stream.h"
 #include "daemon/http/http_backend.h"
+#include "node/auth/auth.h"
+#include "node/core/node.h"
 #include "node/core/tenant.h"
 #include "types/cluster.h"
 
@@ -28,7 +30,7 @@ struct watched {
 
 struct http_stream {
     struct http_backend_user user; /* its tenant is owned */
-    unsigned limits;              /* limits_of() at the start */
+    struct buf act_as;            /* tenant_write_act_as() at the start */
     const struct admin *admin;    /* not owned */
     bool is_anonymous;            /* it ends when logins are turned on */
     struct admin_events events;
@@ -197,13 +199,22 @@ watch_others(struct http_stream *s)
     return true;
 }
 
-/* Returns how many names limit the user's rights.  A watcher keeps the names of its start. */
-static unsigned
-limits_of(const struct http_backend_user *user)
+/* True if the user is gone, or other names limit it now: a watcher keeps those of its start. */
+static bool
+rights_have_changed(struct http_stream *s)
 {
-    const struct tenant *t = tenant_follow(user->tenant);
+    struct tenant *t = s->user.tenant;
 
-    return t == NULL ? 0 : 1u + (t->as_login != t->as_forced);
+    if (t == NULL) {
+        return false;
+    }
+    struct buf now = { 0 };
+    bool is_same = !auth_has_removed(t->node->auth, t->login) &&
+                   tenant_write_act_as(tenant_follow(t), &now) &&
+                   slice_eq(slice_of(now.ptr, now.len), slice_of(s->act_as.ptr, s->act_as.len));
+
+    buf_free(&now);
+    return !is_same;
 }
 
 err_t
@@ -216,12 +227,12 @@ http_stream_open(const struct admin *a, const struct admin_response *response,
     err_t e;
 
     if (s == NULL ||
-        (t != NULL && (s->user.tenant = tenant_new(t->node, t->login, t->forced)) == NULL)) {
-        free(s);
+        (t != NULL && (s->user.tenant = tenant_new(t->node, t->login, t->forced)) == NULL) ||
+        !tenant_write_act_as(tenant_follow(s->user.tenant), &s->act_as)) {
+        http_stream_close(s);
         return err_set(d, ERR_NOMEM, "out of memory");
     }
     s->user.backend = user->backend;
-    s->limits = limits_of(&s->user);
     s->admin = a;
     s->is_anonymous = !a->logins && a->token[0] == '\0';
     s->client = client;
@@ -250,6 +261,7 @@ http_stream_close(struct http_stream *s)
     for (size_t i = 0; i < s->nodes; i++) {
         watch_end(&s->node[i]);
     }
+    buf_free(&s->act_as);
     buf_free(&s->places);
     buf_free(&s->out);
     free(s->user.tenant);
@@ -310,8 +322,7 @@ http_stream_read(struct http_stream *s, char *out, size_t max)
         s->sent = s->out.len = 0;
     }
     while (s->out.len == 0) {
-        if (!wait_for_more(s) || (s->is_anonymous && s->admin->logins) ||
-            limits_of(&s->user) != s->limits) {
+        if (!wait_for_more(s) || (s->is_anonymous && s->admin->logins) || rights_have_changed(s)) {
             return 0;
         }
     }

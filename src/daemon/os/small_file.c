@@ -1,6 +1,10 @@
 #include "daemon/os/small_file.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
 #include <unistd.h>
 
 err_t
@@ -21,4 +25,55 @@ small_file_read(int fd, char *room, size_t size, size_t *ret_len)
         len += n > 0 ? (size_t)n : 0;
     }
     return ERR_RANGE;
+}
+
+/* Returns 0 or errno. */
+static int
+file_write(const char *path, struct slice text)
+{
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
+    int error = fd < 0 ? errno : 0;
+    ssize_t n;
+
+    while (error == 0 && text.len > 0) {
+        n = write(fd, text.ptr, text.len);
+        error = n < 0 ? errno : 0;
+        text = slice_from(text, n > 0 ? (size_t)n : 0);
+    }
+    error = error == 0 && fsync(fd) < 0 ? errno : error;
+    if (fd >= 0 && close(fd) < 0 && error == 0) {
+        error = errno;
+    }
+    return error;
+}
+
+/* Makes a rename durable.  Returns 0 or errno. */
+static int
+folder_sync(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int error = fd < 0 || fsync(fd) < 0 ? errno : 0;
+
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return error;
+}
+
+int
+small_file_replace(const char *path, struct slice text)
+{
+    char name[PATH_MAX];
+
+    if ((size_t)snprintf(name, sizeof name, "%s.new", path) >= sizeof name) {
+        return ENAMETOOLONG;
+    }
+    (void)unlink(name); /* left by an interrupted write */
+    int error = file_write(name, text);
+
+    error = error == 0 && rename(name, path) < 0 ? errno : error;
+    if (error != 0) {
+        (void)unlink(name);
+    }
+    return error != 0 ? error : folder_sync(dirname(name));
 }

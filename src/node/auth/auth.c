@@ -1,9 +1,12 @@
 #include "node/auth/auth.h"
+#include "base/intern.h"
 #include "base/lines.h"
 #include "base/spin.h"
 #include "crypto/hmac.h"
+#include "encoding/uri.h"
 #include "node/auth/auth_lookup.h"
 #include "node/auth/login_throttle.h"
+#include "settings/login_names.h"
 
 #include <stdlib.h>
 
@@ -24,6 +27,7 @@ struct auth {
     struct auth_lookup *lookup; /* NULL: use logins */
     struct spin           lock;   /* protects logins */
     struct logins        *logins; /* NULL: there are none */
+    const char *_Atomic   users;  /* their names: auth_users() */
 };
 
 struct auth *
@@ -120,11 +124,33 @@ file_read(const struct auth *a, struct slice text, line_reader *reads, struct lo
     for (unsigned number = 1; text.len > 0 && !e; number++) {
         struct slice line = lines_take(&text);
 
-        if (lines_trim(line).len > 0) {
+        if (lines_trim(line).len > 0 && lines_trim(line).ptr[0] != '#') {
             e = reads(a, line, number, to, d);
         }
     }
     return e || to->count > 0 ? e : err_set(d, ERR_INVALID, "the file contains no users");
+}
+
+/* Returns the names of a valid file as an interned list, or NULL if out of memory. */
+static const char *
+users_list(struct slice text)
+{
+    struct buf list = { 0 };
+    bool ok = !lines_begin(&text, NULL);
+
+    while (ok && text.len > 0) {
+        struct slice name = login_names_of_line(lines_take(&text));
+
+        ok = buf_reserve(&list, URI_TEXT_MAX(name.len) + 1);
+        if (ok && name.len > 0) {
+            list.len += uri_encode(name, list.ptr + list.len);
+            list.ptr[list.len++] = ',';
+        }
+    }
+    const char *kept = ok ? intern_text(slice_of(list.ptr, list.len)) : NULL;
+
+    buf_free(&list);
+    return kept;
 }
 
 /* old may be NULL. */
@@ -134,12 +160,13 @@ logins_count_removed(const struct logins *old, const struct logins *fresh)
     unsigned removed = 0;
 
     for (unsigned i = 0; old && i < old->count; i++) {
-        bool is_kept = false;
+        bool is_kept = false, has_user = false;
 
         for (unsigned k = 0; !is_kept && k < fresh->count; k++) {
             is_kept = hmac_same(old->login[i].line, fresh->login[k].line);
+            has_user |= hmac_same(old->login[i].name, fresh->login[k].name);
         }
-        removed += !is_kept;
+        removed += has_user && !is_kept;
     }
     return removed;
 }
@@ -150,16 +177,18 @@ file_load(struct auth *a, struct slice text, line_reader *reads, struct auth_loa
 {
     struct logins *fresh = calloc(1, sizeof *fresh), *old;
     err_t e = fresh ? file_read(a, text, reads, fresh, d) : err_set(d, ERR_NOMEM, "out of memory");
+    const char *users = e ? NULL : users_list(text);
 
-    if (e) {
+    if (users == NULL) {
         free(fresh);
-        return e;
+        return e ? e : err_set(d, ERR_NOMEM, "out of memory");
     }
     *ret = (struct auth_loaded){ fresh->count, logins_count_removed(a->logins, fresh) };
     spin_lock(&a->lock);
     old = a->logins;
     a->logins = fresh;
     spin_unlock(&a->lock);
+    a->users = users;
     free(old);
     return ERR_OK;
 }
@@ -200,6 +229,18 @@ auth_has_user(struct auth *a, struct slice name)
 
     digest(a, name, asked.name);
     return login_find(a, &asked) != AUTH_UNKNOWN_USER;
+}
+
+const char *
+auth_users(const struct auth *a)
+{
+    return a != NULL ? a->users : NULL;
+}
+
+bool
+auth_has_removed(struct auth *a, struct slice name)
+{
+    return auth_users(a) != NULL && name.len > 0 && !auth_has_user(a, name);
 }
 
 /* Returns false if the name or password is malformed. */

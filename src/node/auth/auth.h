@@ -25,7 +25,7 @@ enum auth_verdict {
 
 struct auth_loaded {
     unsigned count;   /* passwords that are valid now */
-    unsigned removed; /* passwords that were valid before, and no longer are */
+    unsigned removed; /* passwords that are no longer valid, of users that still exist */
 };
 
 struct auth;
@@ -43,8 +43,9 @@ void auth_free(struct auth *a);
 
 /*
  * Replaces the users with the "name:password" lines of text, on one thread at a time. The
- * password is everything after the first colon. Neither part may be empty. Skips empty lines. On
- * failure the old users stay, and *d has the line number but not the content.
+ * password is everything after the first colon. Neither part may be empty. Skips empty lines,
+ * and those that start with "#". On failure the old users stay, and *d has the line number but not
+ * the content.
  */
 MUST_CHECK err_t auth_load(struct auth *a, struct slice text, struct auth_loaded *ret,
                            struct err_detail *d);
@@ -58,6 +59,11 @@ enum auth_verdict auth_check(struct auth *a, const struct conn_addr *from, int64
                              struct slice name, struct slice password, usec_t now);
 /* True if the loaded file has this user. */
 bool auth_has_user(struct auth *a, struct slice name);
+/* True if the file no longer has a user that has logged in. a may be NULL, and name empty. */
+bool auth_has_removed(struct auth *a, struct slice name);
+/* Returns the name of each of its lines, as an interned list (settings/login_names.h). Returns NULL
+ * without a file. NULL is allowed. */
+const char *auth_users(const struct auth *a);
 /* Answers the query from auth_lookup_next(). Counts a failure once, even if the client has
  * disconnected, so that closing early does not evade the rate limit. */
 void auth_answer(struct auth *a, const struct auth_lookup_question *q, bool yes, int64_t per_minute,

@@ -42,7 +42,10 @@ login_set_user(struct client *d, struct slice name)
     if (name.len + forced.len > 0 && (tenant = tenant_new(n, name, forced)) == NULL) {
         return false;
     }
-    (void)tenant_follow(tenant); /* it may be revoked before its first command */
+    (void)tenant_follow(tenant);
+    if (d->row && (tenant || d->tenant)) {
+        conn_table_set_user(n->conns, d->row, name.len > 0 ? name : forced);
+    }
     free(d->tenant);
     d->tenant = tenant;
     d->is_logged_in = name.len > 0;

@@ -35,9 +35,10 @@ refusal_count(const struct client *d, const char *command, struct slice key)
 
     metric_add(&w->metrics, M_TENANT_REFUSALS, 1);
     if (key.len > 0 && t->pools) {
+        const struct pools *in_force = t->table->in_force;
         unsigned id = pools_id_of(t->pools, key);
 
-        pool_counts_add(w->pool_counts, t->in_force ? pools_id_of(t->in_force, key) : POOLS_DEFAULT,
+        pool_counts_add(w->pool_counts, in_force ? pools_id_of(in_force, key) : POOLS_DEFAULT,
                         POOL_REFUSALS);
         pool = t->pools->pool[id].name;
     }

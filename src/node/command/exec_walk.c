@@ -108,8 +108,8 @@ walk_begin_as(struct exec_ctx *x, const struct tenant *tenant, const struct key_
         bool is_plain = !walk->is_flush && scope->count == 1 &&
                         scope->entry[0] == key_scope_entry(prefix, true);
 
-        walk->pools = tenant->pools;
-        walk->tenant = (uint16_t)(store_hash(tenant->as_forced->name) % UINT16_MAX + 1);
+        walk->rights = tenant->table;
+        walk->tenant = (uint16_t)(store_hash(tenant->limit[0].as->name) % UINT16_MAX + 1);
         if (!is_plain && walk->kind == KEY_WALK_DRY_RUN) {
             count_by_listing(walk);
         } else if (!is_plain) {

@@ -19,7 +19,7 @@ struct client;
 struct explain_reply;
 struct hash_set;
 struct key_scope;
-struct pools;
+struct node_rights_table;
 
 enum key_walk_kind {
     KEY_WALK_PAGE, /* lists some keys, and returns a cursor */
@@ -48,7 +48,7 @@ struct key_walk {
     char text[PATTERN_MAX]; /* the pattern, the prefix, or the key */
 
     /* A tenant's deletion. */
-    const struct pools *pools; /* that gave it the right; NULL: the client is no tenant */
+    const struct node_rights_table *rights; /* that allowed it; NULL: the client is no tenant */
     uint16_t tenant;           /* stands for its name; not 0 */
     struct key_scope *scope;   /* takes the place of the prefix, or NULL; owned */
     bool is_flush;             /* the command is flush_all, and has the following */

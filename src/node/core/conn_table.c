@@ -1,6 +1,7 @@
 #include "node/core/conn_table.h"
 #include "base/row_table.h"
 #include "base/spin.h"
+#include "encoding/uri.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -44,10 +45,30 @@ conn_table_open(struct conn_table *c, int fd, const struct conn_addr *peer,
         row->local = *local;
         atomic_store_explicit(&row->state, CONN_NEW_CMD, memory_order_relaxed);
         atomic_store_explicit(&row->last_cmd, now, memory_order_relaxed);
+        row->user[0] = '\0';
         row->open = true;
     }
     spin_unlock(&c->lock);
     return row;
+}
+
+void
+conn_table_print_user(struct slice name, struct conn_row *ret)
+{
+    size_t len = 0;
+
+    for (size_t i = 0; i < name.len && len + URI_TEXT_MAX(1) < sizeof ret->user; i++) {
+        len += uri_encode(slice_of(name.ptr + i, 1), ret->user + len);
+    }
+    ret->user[len] = '\0';
+}
+
+void
+conn_table_set_user(struct conn_table *c, struct conn_row *row, struct slice name)
+{
+    spin_lock(&c->lock);
+    conn_table_print_user(name, row);
+    spin_unlock(&c->lock);
 }
 
 void
@@ -91,6 +112,7 @@ rows_copy(struct conn_table *c, uint64_t *at, struct conn_row copy[COPY_MAX])
         copy[count].open = true;
         copy[count].peer = row->peer;
         copy[count].local = row->local;
+        memcpy(copy[count].user, row->user, sizeof row->user);
         atomic_init(&copy[count].state, atomic_load_explicit(&row->state, memory_order_relaxed));
         atomic_init(&copy[count].last_cmd,
                     atomic_load_explicit(&row->last_cmd, memory_order_relaxed));

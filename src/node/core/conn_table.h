@@ -34,6 +34,7 @@ struct conn_row {
     struct conn_addr peer, local;
     _Atomic int      state;       /* enum conn_state */
     _Atomic int64_t  last_cmd;    /* usec_t */
+    char             user[64];    /* percent-encoded, and maybe cut; empty: none */
 };
 
 struct conn_table;
@@ -42,6 +43,9 @@ void conn_table_free(struct conn_table *c);
 /* Returns NULL if out of memory. Any thread. */
 struct conn_row *conn_table_open(struct conn_table *c, int fd, const struct conn_addr *peer,
                                  const struct conn_addr *local, usec_t now);
+void conn_table_set_user(struct conn_table *c, struct conn_row *row, struct slice name);
+/* Writes a name as conn_row.user has it. */
+void conn_table_print_user(struct slice name, struct conn_row *ret);
 void conn_table_close(struct conn_table *c, struct conn_row *row);
 /* Returns the number of allocated rows: "connection_structures". */
 uint64_t conn_table_rows(struct conn_table *c);

@@ -17,6 +17,7 @@
 #include "node/core/heartbeat.h"
 #include "node/core/node_config.h"
 #include "node/core/node_pools.h"
+#include "node/core/node_rights.h"
 #include "node/core/slow_nodes.h"
 #include "settings/settings.h"
 #include "store/store.h"
@@ -126,7 +127,6 @@ struct node {
     struct flash         *flash;      /* node/flash/flash.h, or NULL. Owned and set likewise */
     struct auth *_Atomic  auth;       /* the users, or NULL. Owned; set once, at any time */
     _Atomic bool          has_external_users; /* Cyrus SASL has accepted a login: tenant.c */
-    _Atomic bool          awaits_pools; /* of its cluster. The daemon sets it before the start */
     struct node_certs     certs;      /* set before workers are created */
     struct node_members   members;    /* likewise */
     struct stats_prefix  *prefixes;   /* node/stats/stats_prefix.h: "stats detail" */
@@ -182,6 +182,7 @@ struct node {
     struct cert_chain     chains[NODE_CHAINS];
     struct node_config    config;
     struct node_pools pools;
+    struct node_rights rights;
     _Atomic uint64_t      offered_early; /* view->copies, after the early walk: handoff.h */
     _Atomic uint64_t      dropped_at; /* second of the last write that a live replica missed */
     _Atomic int64_t       copied_before_move; /* node_copied_bytes() when view.is_reshaping began */
@@ -242,11 +243,11 @@ node_requires_login(const struct node *n)
     return n->auth != NULL && SETTINGS_LIVE(n->settings->auth.require_login);
 }
 
-/* False while a member or a gateway starts, and any login may yet be a tenant.  Any thread. */
-static inline bool
-node_knows_pools(const struct node *n)
+/* Returns what the rights of logins follow from now.  Any thread. */
+static inline const struct node_rights_table *
+node_rights_table(const struct node *n)
 {
-    return !n->awaits_pools;
+    return atomic_load_explicit(&n->rights.table, memory_order_acquire);
 }
 
 /* Returns the current values of the store's LIVE settings. */

@@ -149,12 +149,17 @@ node_config_init(struct node *n)
     struct cluster_config first;
 
     settings_cluster_get(n->settings, &first);
-    return node_pools_ask_locked(n, &first) && node_pools_adopt_locked(n, &first);
+    if (!node_pools_ask_locked(n, &first) || !node_pools_adopt_locked(n, &first)) {
+        return false;
+    }
+    node_rights_update_locked(n);
+    return true;
 }
 
 void
 node_config_fini(struct node *n)
 {
+    node_rights_fini(n);
     node_pools_fini(n);
     free(n->config.relay);
 }
@@ -203,6 +208,7 @@ draft_apply(struct node *n, const struct conn_addr *by, bool is_tuning, struct e
     atomic_store(&n->config.awaits_fsync, strcmp(draft->disk.fsync, "always") == 0);
     n->settings->machine = draft->machine;
     node_tune(n);
+    node_rights_update_locked(n);
     return ERR_OK;
 }
 

@@ -9,14 +9,12 @@
 #include "settings/settings.h"
 #include "types/cluster_config.h"
 
-struct auth;
 struct node;
 
 /* Part of struct node. Zeroed: ready. */
 struct node_pools {
     struct node_pools_table *tables;
     _Atomic(const struct pools *) asked; /* of this node's file; they may not be in force */
-    bool (*has_user)(struct auth *a, struct slice name); /* auth_has_user() */
     _Atomic(struct pool_counts *) base; /* the sums when each id got its name; NULL: no table yet */
 };
 

@@ -1,6 +1,7 @@
 #include "node/core/tenant.h"
 #include "encoding/uri.h"
 #include "node/core/node.h"
+#include "settings/login_names.h"
 #include "types/key_scope.h"
 #include "types/limits.h"
 
@@ -48,52 +49,131 @@ name_bare(struct slice name)
 }
 
 /* Cyrus SASL accepts several spellings of a user. None of them may escape the pools. */
-static const struct pool_tenant *
-login_find(const struct tenant *t)
+static bool
+login_may_be(const struct tenant *t, struct slice name)
 {
-    const struct pool_tenant *found = pools_find_tenant(t->pools, t->login);
     struct slice login = name_bare(t->login);
 
-    if (found || !t->pools || !t->node->has_external_users || login.len == 0) {
-        return found;
-    }
-    for (unsigned i = 0; i < t->pools->tenant_count; i++) {
-        struct slice name = name_bare(t->pools->tenant[i].name);
+    name = name_bare(name);
+    return t->node->has_external_users && login.len > 0 && name.len == login.len &&
+           strncasecmp(name.ptr, login.ptr, name.len) == 0;
+}
 
-        if (name.len == login.len && strncasecmp(name.ptr, login.ptr, name.len) == 0) {
-            return &t->pools->tenant[i];
+/* Adds the rights that the pools give to t's login or its forced name. False: they lack it. */
+static bool
+limit_add(struct tenant *t, const struct pools *p, const struct slice *name)
+{
+    const struct pool_tenant *as = pools_find_tenant(p, *name);
+
+    for (unsigned i = 0; !as && p && name == &t->login && i < p->tenant_count; i++) {
+        as = login_may_be(t, p->tenant[i].name) ? &p->tenant[i] : NULL;
+    }
+    for (unsigned i = 0; as && i < t->limit_count; i++) {
+        if (t->limit[i].as == as) {
+            return true;
         }
     }
-    return NULL;
+    if (as) {
+        assert(t->limit_count < sizeof t->limit / sizeof t->limit[0]);
+        t->limit[t->limit_count++] = (struct tenant_limit){ p, as };
+    }
+    return as != NULL;
+}
+
+/* Limits a tenant of the pools in force to what all members ask for. */
+static enum tenant_state
+limits_narrow(struct tenant *t, const struct slice *name)
+{
+    for (unsigned i = 0; i <= RIGHTS_NEWS_ASKED; i++) {
+        if (t->table->asked[i] && !limit_add(t, t->table->asked[i], name)) {
+            return TENANT_UNNAMED;
+        }
+    }
+    return TENANT_NAMED;
+}
+
+/* Returns the login's mark. *ret_is_closed: some process has had the setting operators. */
+static enum login_mark
+mark_find(const struct tenant *t, bool *ret_is_closed)
+{
+    struct slice rest = login_names_text(t->table->names);
+    enum login_mark mark = LOGIN_UNKNOWN;
+    struct login_name n;
+
+    *ret_is_closed = false;
+    while (login_names_take(&rest, &n)) {
+        *ret_is_closed |= n.name.len == 0;
+        if (n.mark > mark &&
+            (slice_eq(n.name, t->login) || (n.mark != LOGIN_OPERATOR && login_may_be(t, n.name)))) {
+            mark = n.mark;
+        }
+    }
+    return mark;
+}
+
+/* Decides for a login that neither the setting operators nor the pools in force name. */
+static enum tenant_state
+stranger_resolve(struct tenant *t)
+{
+    const struct node_rights_table *table = t->table;
+    bool is_closed;
+    enum login_mark mark = mark_find(t, &is_closed);
+
+    if (table->operators || mark == LOGIN_TENANT) {
+        return TENANT_UNNAMED;
+    }
+    if (is_closed) {
+        return mark == LOGIN_OPERATOR ? TENANT_NONE : TENANT_UNNAMED;
+    }
+    /* It had all rights, so its first pools only narrow them, and need no agreement. */
+    bool is_named = limit_add(t, table->own, &t->login);
+
+    for (unsigned i = 0; i <= RIGHTS_NEWS_ASKED; i++) {
+        is_named |= limit_add(t, table->asked[i], &t->login);
+    }
+    if (is_named || mark != LOGIN_UNKNOWN) {
+        return is_named ? TENANT_NAMED : TENANT_UNNAMED;
+    }
+    return table->is_isolated ? TENANT_EARLY : TENANT_NONE;
+}
+
+static enum tenant_state
+name_resolve(struct tenant *t, const struct slice *name)
+{
+    bool is_login = name == &t->login;
+
+    if (name->len == 0 || (is_login && login_names_list_has(t->table->operators, *name))) {
+        return TENANT_NONE;
+    }
+    if (!t->table->knows_pools) {
+        return TENANT_EARLY;
+    }
+    if (limit_add(t, t->table->in_force, name)) {
+        return limits_narrow(t, name);
+    }
+    return is_login ? stranger_resolve(t) : TENANT_UNNAMED;
 }
 
 static __attribute__((cold, noinline)) void
 tenant_resolve(struct tenant *t)
 {
-    bool was_tenant = t->state == TENANT_NAMED || t->state == TENANT_UNNAMED;
-
-    t->knows_pools = node_knows_pools(t->node); /* first, so that the table is at least as new */
-    t->pools = t->in_force = settings_pools(t->node->settings);
-    t->asked = t->node->pools.asked;
+    t->table = node_rights_table(t->node);
     t->is_line_admitted = false;
-    t->as_login = login_find(t);
-    if (!t->as_login && t->forced.len == 0) {
-        t->pools = t->asked;
-        t->as_login = login_find(t);
-        t->pools = t->as_login ? t->asked : t->in_force;
-    }
-    t->as_forced = t->forced.len > 0 ? pools_find_tenant(t->pools, t->forced) : t->as_login;
-    t->as_login = t->as_login ? t->as_login : t->as_forced;
-    if (t->as_forced) {
-        t->state = TENANT_NAMED;
-    } else if (t->forced.len == 0 && (t->knows_pools || t->login.len == 0)) {
-        struct auth *users = t->node->auth;
-        bool is_revoked = was_tenant && users && !t->node->pools.has_user(users, t->login);
+    t->limit_count = 0;
+    enum tenant_state forced = name_resolve(t, &t->forced), login = name_resolve(t, &t->login);
 
-        t->state = is_revoked ? TENANT_UNNAMED : TENANT_NONE;
-    } else {
-        t->state = t->knows_pools ? TENANT_UNNAMED : TENANT_EARLY;
-    }
+    t->state = forced < login ? forced : login;
+    t->limit_count = t->state == TENANT_NAMED ? t->limit_count : 0;
+    t->pools = t->limit_count > 0 ? t->limit[0].pools : t->table->in_force;
+}
+
+enum tenant_state
+tenant_state_of(const struct node *n, struct slice login, struct slice forced)
+{
+    struct tenant t = { .node = n, .login = login, .forced = forced };
+
+    tenant_resolve(&t);
+    return t.state;
 }
 
 const struct tenant *
@@ -102,8 +182,7 @@ tenant_follow(struct tenant *t)
     if (!t) {
         return NULL;
     }
-    if (!t->knows_pools || t->in_force != settings_pools(t->node->settings) ||
-        t->asked != t->node->pools.asked) {
+    if (t->table != node_rights_table(t->node)) {
         tenant_resolve(t);
     }
     return t->state == TENANT_NONE ? NULL : t;
@@ -121,34 +200,50 @@ tenant_reads_encoded(const struct tenant *t, struct slice text)
 static bool
 tenant_writes(const struct tenant *t, struct slice prefix)
 {
-    return (prefix.len > 0 ? tenant_right_to_key(t, prefix) : tenant_right(t, POOLS_DEFAULT)) ==
-           POOL_RIGHT_WRITE;
+    return tenant_right_to_key(t, prefix) == POOL_RIGHT_WRITE;
 }
 
-static void
+/* Returns false if the scope is full. */
+static bool
 scope_add(struct key_scope *scope, struct slice prefix, bool includes)
 {
-    assert(scope->count < KEY_SCOPE_ENTRIES);
-    scope->entry[scope->count] = key_scope_entry(prefix, includes);
-    scope->id += key_scope_digest(scope->entry[scope->count++]);
+    uint64_t entry = key_scope_entry(prefix, includes);
+
+    for (uint32_t i = 0; i < scope->count; i++) {
+        if (scope->entry[i] == entry) {
+            return true;
+        }
+    }
+    if (scope->count == KEY_SCOPE_ENTRIES) {
+        return false;
+    }
+    scope->entry[scope->count++] = entry;
+    scope->id += key_scope_digest(entry);
+    return true;
 }
 
 void
 tenant_scope(const struct tenant *t, struct slice prefix, struct key_scope *ret)
 {
     ret->id = ret->count = 0;
-    if (tenant_writes(t, prefix)) {
-        scope_add(ret, prefix, true);
-    }
-    for (unsigned i = 0; t->pools && i < t->pools->prefix_count; i++) {
-        struct slice longer = t->pools->prefix[i].bytes;
-        bool writes = tenant_right(t, t->pools->prefix[i].pool) == POOL_RIGHT_WRITE;
+    bool fits = !tenant_writes(t, prefix) || scope_add(ret, prefix, true);
 
-        /* A prefix needs an entry only if the right changes with its last byte. */
-        if (longer.len > prefix.len && memcmp(longer.ptr, prefix.ptr, prefix.len) == 0 &&
-            writes != tenant_writes(t, slice_of(longer.ptr, longer.len - 1))) {
-            scope_add(ret, longer, writes);
+    for (const struct tenant_limit *l = t->limit; l < t->limit + t->limit_count; l++) {
+        for (unsigned i = 0; fits && i < l->pools->prefix_count; i++) {
+            struct slice longer = l->pools->prefix[i].bytes;
+
+            if (longer.len <= prefix.len || memcmp(longer.ptr, prefix.ptr, prefix.len) != 0) {
+                continue;
+            }
+            bool writes = tenant_writes(t, longer);
+
+            /* A prefix needs an entry only if the right changes with its last byte. */
+            fits = writes == tenant_writes(t, slice_of(longer.ptr, longer.len - 1)) ||
+                   scope_add(ret, longer, writes);
         }
+    }
+    if (!fits) {
+        ret->id = ret->count = 0;
     }
 }
 
@@ -171,10 +266,19 @@ name_add(struct buf *line, struct slice name)
     return true;
 }
 
+/* The receiver may have other operators, so the first name is always one that must be a tenant.
+ * A NUL stands for one without rights. */
 bool
 tenant_write_act_as(const struct tenant *t, struct buf *out)
 {
-    return !t || (buf_printf(out, "act_as") && name_add(out, t->forced) &&
-                  name_add(out, t->state == TENANT_NAMED ? t->as_login->name : t->login) &&
-                  buf_add(out, "\r\n", 2));
+    if (!t) {
+        return true;
+    }
+    bool is_named = t->state == TENANT_NAMED;
+    struct slice first = is_named ? t->limit[0].as->name : SLICE("\0");
+    struct slice second = t->login.len > 0 ? t->login : t->forced;
+
+    second = is_named ? t->limit[t->limit_count - 1].as->name : second;
+    return buf_printf(out, "act_as") && name_add(out, first) && name_add(out, second) &&
+           buf_add(out, "\r\n", 2);
 }

@@ -1,40 +1,46 @@
 /*
- * tenant.h - tells which keys a client may read and write, by its login and the pools in force.
+ * tenant.h - tells which keys a client may read and write, by its login and node_rights.h.
  *
- * A login that some pool names is a tenant. A gateway may act as a tenant too; its clients then
- * have only the rights that both have. node/session/rights.h applies the rights to commands.
+ * A login that the setting operators names has all rights. Any other has what the pools give it.
+ * Only where no process has had that setting, a login that no pools have ever named has all rights.
  *
- * A change must not give a tenant all rights on its way in or out. So a login that only this node's
- * file names goes by that file, and a former tenant that is no user any more has no rights.
+ * A gateway may act as a tenant too; its clients then have only the rights that both have.
+ * node/session/rights.h applies the rights to commands.
  *
  * Functions that take a const tenant take the result of tenant_follow(), where NULL has all rights.
- * One thread at a time for each struct. Tested in t/cluster/rights.py.
+ * One thread at a time for each struct. Tested in t/cluster/rights.py and login_rights.py.
  */
 #pragma once
 #include "base/buf.h"
-#include "types/pools.h"
+#include "node/core/node_rights.h"
 
 struct key_scope;
 struct node;
 
+/* Of two names, the one with the lower state decides. */
 enum tenant_state {
     TENANT_EARLY,   /* no rights: the process does not know the cluster's pools yet */
     TENANT_UNNAMED, /* no rights: it must be a tenant, but no pool names it */
     TENANT_NAMED,
-    TENANT_NONE, /* all rights: a login that no pool names */
+    TENANT_NONE, /* all rights */
+};
+
+/* The rights that one table of pools gives to one name. */
+struct tenant_limit {
+    const struct pools *pools;
+    const struct pool_tenant *as;
 };
 
 struct tenant {
     const struct node *node;
-    const struct pools *in_force, *asked; /* when the rest was set */
-    const struct pools *pools;            /* the table that the rest follows; may be NULL */
+    const struct node_rights_table *table; /* from which the rest follows */
+    const struct pools *pools;             /* of the first limit, else those in force; or NULL */
     enum tenant_state state;
-    bool knows_pools;
-    bool is_line_admitted;              /* the current multiget, under this table: rights.c */
-    const struct pool_tenant *as_login; /* NAMED: both are set, and may be the same */
-    const struct pool_tenant *as_forced;
-    struct slice login;  /* limits the rights if a pool names it; may be empty */
-    struct slice forced; /* limits them in any case; may be empty */
+    bool is_line_admitted; /* the current multiget, under this table: rights.c */
+    uint8_t limit_count;   /* NAMED: at least 1, and the least right counts; else 0 */
+    struct tenant_limit limit[2 * (RIGHTS_NEWS_ASKED + 2)];
+    struct slice login;  /* may be empty */
+    struct slice forced; /* limits the rights in any case; may be empty */
     char names[];
 };
 
@@ -44,26 +50,38 @@ struct tenant *tenant_new(const struct node *n, struct slice login, struct slice
 struct slice tenant_of_gateway(const struct node *n);
 /* True if pools name users, but clients without a login have all rights here. Any thread. */
 bool tenant_is_bypassed(const struct node *n);
-/* Follows a change of the pools. Returns t, or NULL if it has all rights. NULL is allowed. */
+/* Returns the state that a client with these names has now. Any thread. */
+enum tenant_state tenant_state_of(const struct node *n, struct slice login, struct slice forced);
+/* Follows a change of the rights. Returns t, or NULL if it has all rights. NULL is allowed. */
 const struct tenant *tenant_follow(struct tenant *t);
 
-/* pool is an id of t->pools. */
+/* Returns the right that t->pools give to their pool with this id. Single keys may have less. */
 static inline enum pool_right
 tenant_right(const struct tenant *t, unsigned pool)
 {
-    if (!t || t->state != TENANT_NAMED) {
-        return t ? POOL_RIGHT_NONE : POOL_RIGHT_WRITE;
-    }
-    uint8_t login = t->as_login->right[pool];
-    uint8_t forced = t->as_forced->right[pool];
+    uint8_t right = t && t->state != TENANT_NAMED ? POOL_RIGHT_NONE : POOL_RIGHT_WRITE;
 
-    return (enum pool_right)(login < forced ? login : forced);
+    for (unsigned i = 0; t && i < t->limit_count; i++) {
+        if (t->limit[i].pools == t->pools && t->limit[i].as->right[pool] < right) {
+            right = t->limit[i].as->right[pool];
+        }
+    }
+    return (enum pool_right)right;
 }
 
+/* The key may be empty; it then stands for the pool default. */
 static inline enum pool_right
 tenant_right_to_key(const struct tenant *t, struct slice key)
 {
-    return tenant_right(t, t && t->pools ? pools_id_of(t->pools, key) : POOLS_DEFAULT);
+    uint8_t right = t && t->state != TENANT_NAMED ? POOL_RIGHT_NONE : POOL_RIGHT_WRITE;
+
+    for (unsigned i = 0; t && i < t->limit_count; i++) {
+        const struct tenant_limit *l = &t->limit[i];
+        uint8_t given = l->as->right[key.len > 0 ? pools_id_of(l->pools, key) : POOLS_DEFAULT];
+
+        right = given < right ? given : right;
+    }
+    return (enum pool_right)right;
 }
 
 static inline bool
@@ -74,8 +92,9 @@ tenant_reads(const struct tenant *t, struct slice key)
 
 /* The same for a percent-encoded key. */
 bool tenant_reads_encoded(const struct tenant *t, struct slice text);
-/* Describes the keys with the prefix that t may write; without any, *ret has no entry. The prefix
- * may be empty. t must not be NULL. */
+/* Describes the keys with the prefix that t may write. *ret has no entry without any, or if the
+ * members ask for so different pools that they do not fit. The prefix may be empty. t must not be
+ * NULL. */
 void tenant_scope(const struct tenant *t, struct slice prefix, struct key_scope *ret);
 /* Appends the command that limits a trusted connection to t's rights; nothing for NULL. Returns
  * false if out of memory. */

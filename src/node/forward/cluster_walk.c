@@ -344,7 +344,7 @@ step_next(const struct client *d, uint64_t cursor)
         .text = slice_of(walk->text, walk->text_len),
     };
 
-    if (walk->kind == KEY_WALK_DELETE && walk->pools) {
+    if (walk->kind == KEY_WALK_DELETE && walk->rights) {
         step.wanted = walk->tenant;
     }
     if (walk->scope) {
@@ -464,7 +464,7 @@ rights_have_changed(struct client *d)
     const struct tenant *tenant = tenant_follow(d->tenant);
 
     return tenant && d->walk->kind == KEY_WALK_DELETE && d->walk->action < WALK_APPLY &&
-           tenant->pools != d->walk->pools;
+           tenant->table != d->walk->rights;
 }
 
 void

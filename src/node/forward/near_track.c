@@ -47,7 +47,7 @@ near_track_deletion(struct request *r, struct client *d)
         return;
     }
     /* It may have been admitted under other rights. */
-    tenant = tenant && tenant->pools == pools && d->walk->pools == pools ? tenant : NULL;
+    tenant = tenant && tenant->pools == pools && d->walk->rights == tenant->table ? tenant : NULL;
     const struct pool_prefix *around = pools_prefix_of(pools, deleted);
     bool reaches = is_near_and_writable(pools, tenant, around ? around->pool : POOLS_DEFAULT);
 

@@ -62,11 +62,7 @@ keyless_admit(struct client *d, struct command *c)
         /* It may have begun before its client became a tenant. */
         d->begun = d->begun == BEGUN_FLUSH ? BEGUN_NOTHING : d->begun;
     }
-    if (op_has(c->op, CMD_TENANT) || (op_has(c->op, CMD_TENANT_FORMS) && form_is_open(c))) {
-        return true;
-    }
-    /* An operator must be able to repair a process that cannot join its cluster. */
-    return d->tenant->state == TENANT_EARLY && d->tenant->forced.len == 0;
+    return op_has(c->op, CMD_TENANT) || (op_has(c->op, CMD_TENANT_FORMS) && form_is_open(c));
 }
 
 static inline enum pool_right
@@ -77,20 +73,21 @@ right_needed(const struct command *c)
                : POOL_RIGHT_READ;
 }
 
-/* True if the command needs no right to its key. */
+/* True if the command needs no right to its key. May change its route. */
 static __attribute__((cold, noinline)) bool
-key_is_exempt(const struct client *d, const struct command *c, uint16_t target)
+key_is_exempt(const struct client *d, const struct command *c, uint16_t *target)
 {
-    /* A process that starts has no key to give. Its reads miss, as for any other client. */
-    if (d->tenant->state == TENANT_EARLY && d->tenant->forced.len == 0) {
-        return target == ROUTE_NO_NODE ||
-               (target == ROUTE_HERE && (d->worker->observed & WORKER_RECOVERING) != 0);
+    /* Reads miss as for any other client that has no node, and writes fail with that cause. */
+    if (d->tenant->state == TENANT_EARLY && !slice_is(c->key, COMMAND_CLUSTER_KEY)) {
+        *target = d->worker->view && op_has(c->op, CMD_MAY_MISS) ? ROUTE_NO_NODE : *target;
+        return *target == ROUTE_NO_NODE ||
+               (*target == ROUTE_HERE && (d->worker->observed & WORKER_RECOVERING) != 0);
     }
     return (c->op == OP_GET || c->op == OP_GETS) && slice_is(c->key, COMMAND_CLUSTER_KEY);
 }
 
 static inline bool
-key_admit(const struct client *d, struct command *c, uint16_t target)
+key_admit(const struct client *d, struct command *c, uint16_t *target)
 {
     enum pool_right right = tenant_right_to_key(d->tenant, c->key);
 
@@ -137,7 +134,7 @@ line_admit(struct tenant *t, struct command *c, const struct worker_mark *mark)
 }
 
 static inline bool
-command_admit(struct client *d, struct command *c, const struct worker_mark *mark)
+command_admit(struct client *d, struct command *c, struct worker_mark *mark)
 {
     struct tenant *t = d->tenant;
 
@@ -147,7 +144,7 @@ command_admit(struct client *d, struct command *c, const struct worker_mark *mar
     if (c->protocol == PROTO_TEXT && mark->parser.text.in_keys && t->is_line_admitted) {
         return true;
     }
-    return op_has(c->op, CMD_TENANT) && key_admit(d, c, mark->target) &&
+    return op_has(c->op, CMD_TENANT) && key_admit(d, c, &mark->target) &&
            (!has_more_keys(c) || t->state != TENANT_NAMED || line_admit(t, c, mark));
 }
 
@@ -214,13 +211,13 @@ rights_admit(struct client *d, unsigned n, bool *ret_is_cut)
     const struct tenant *t = tenant_follow(d->tenant);
     const struct command *c = d->worker->batch;
 
-    if (!t || t->state != TENANT_NAMED || t->as_login != t->as_forced) {
+    if (!t || t->limit_count != 1) {
         return t ? rest_admit(d, 0, n, ret_is_cut) : n;
     }
     /* Most commands are on one key that the tenant may write. */
     for (unsigned i = 0; i < n; i++, c++) {
         if (!route_has_key(c) || !op_has(c->op, CMD_TENANT) || has_more_keys(c) ||
-            t->as_login->right[pools_id_of(t->pools, c->key)] != POOL_RIGHT_WRITE) {
+            t->limit[0].as->right[pools_id_of(t->pools, c->key)] != POOL_RIGHT_WRITE) {
             return rest_admit(d, i, n, ret_is_cut);
         }
     }

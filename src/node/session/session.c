@@ -1,6 +1,8 @@
 #include "node/session/session.h"
+#include "node/auth/auth.h"
 #include "node/core/conn_table.h"
 #include "node/core/reply_writer.h"
+#include "node/core/tenant.h"
 #include "node/core/upload.h"
 #include "node/flash/flash_admit.h"
 #include "node/flash/flash_read.h"
@@ -620,6 +622,14 @@ bool
 session_has_skipped_login(const struct session *s)
 {
     return s->client_state.protocol >= CLIENT_TEXT && !s->client_state.is_logged_in;
+}
+
+bool
+session_has_lost_login(const struct session *s)
+{
+    const struct client *d = &s->client_state;
+
+    return d->is_logged_in && auth_has_removed(d->worker->node->auth, d->tenant->login);
 }
 
 bool

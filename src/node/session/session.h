@@ -128,6 +128,8 @@ bool session_pins_scarce_memory(const struct session *s);
 bool session_is_unauthenticated(const struct session *s);
 /* True if it may send commands although it has not logged in. */
 bool session_has_skipped_login(const struct session *s);
+/* True if its user has been removed from auth_file. Slow. */
+bool session_has_lost_login(const struct session *s);
 /* True during "watch" or a key dump, when the client only receives. */
 bool session_is_streaming(const struct session *s);
 

@@ -19,20 +19,6 @@ worker_seed(const struct worker *w, const struct view *v)
     return hash_bytes(part, sizeof part);
 }
 
-/* True if the view has the cluster's pools, or an older member keeps them from being known. */
-static bool
-view_settles_pools(const struct view *v)
-{
-    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        if (n->in_ring && n->state < MEMBER_DEAD && !member_can(&n->info, CAN_POOLS)) {
-            return true;
-        }
-    }
-    return view_is_serving(v) ||
-           (cluster_config_is_known(&v->config.values) &&
-            cluster_config_rules_digest(&v->config.values) == v->terms.rules);
-}
-
 /* Adopts the newest view. An older view is freed once view_seen of all workers has passed it. */
 static inline void
 worker_adopt(struct worker *w)
@@ -57,9 +43,7 @@ worker_adopt(struct worker *w)
         metric_add(&w->metrics, M_MALLOC_FAILS, 1);
         return;
     }
-    if (w->node->awaits_pools && view_settles_pools(v)) {
-        w->node->awaits_pools = false;
-    }
+    node_rights_follow(w->node, v);
     if (w->index == 0 && v->is_reshaping && !(w->view && w->view->is_reshaping)) {
         w->node->copied_before_move = node_copied_bytes(w->node);
     }

@@ -3,6 +3,7 @@
 #include "node/core/gateway_table.h"
 #include "node/core/tenant.h"
 #include "node/flash/flash.h"
+#include "node/stats/login_findings.h"
 #include "settings/pools_warning.h"
 #include "settings/write_level.h"
 #include "types/member_level.h"
@@ -14,7 +15,6 @@ rights_check(struct finding_list *l, const struct worker *w)
     const struct view *v = w->view;
     const struct pools *pools = settings_pools(n->settings);
     const struct pools *asked = n->pools.asked;
-    struct slice forced = tenant_of_gateway(n);
     bool has_older = gateway_table_sum(n->gateways, w->now).older > 0;
     unsigned outer;
 
@@ -25,9 +25,7 @@ rights_check(struct finding_list *l, const struct worker *w)
                         has_older && pools != NULL && pools->tenant_count > 0);
     finding_list_add_if(l, l->is_gateway ? FINDING_gateway_unrestricted : FINDING_node_unrestricted,
                         tenant_is_bypassed(n));
-    if (forced.len > 0 && node_knows_pools(n) && pools_find_tenant(pools, forced) == NULL) {
-        finding_list_add(l, FINDING_tenant_unnamed, 0, "%.*s", FINDING_LIST_ARG(forced));
-    }
+    login_findings_add(l, n);
     for (unsigned id = 0; asked != NULL && id < asked->id_count; id++) {
         if (pools_warning_of(asked, id, &outer)) {
             finding_list_add(l, FINDING_pool_without_tenants, 0, "%s\t%s", asked->pool[id].name,

@@ -300,6 +300,12 @@ conns_emit(void *arg, const struct conn_row *row)
     struct stats_sink *s = arg;
     int state = atomic_load_explicit(&row->state, memory_order_relaxed);
     bool is_udp = row->local.kind == CONN_UDP || row->local.kind == CONN_UDP6;
+    struct conn_row own;
+
+    if (s->tenant) {
+        conn_table_print_user(s->tenant->login.len ? s->tenant->login : s->tenant->forced, &own);
+    }
+    bool shows_user = row->user[0] != '\0' && (!s->tenant || strcmp(own.user, row->user) == 0);
 
     assert(state >= 0 && state <= CONN_WATCH);
     stats_set_prefix(s, "%d", row->fd);
@@ -313,13 +319,13 @@ stats_conns(struct stats_sink *s)
     conn_table_each(s->worker->node->conns, conns_emit, s);
 }
 
-/* write_levels has the prefixes of all tenants. */
+/* write_levels has the prefixes of all tenants, and operators the names of other logins. */
 static void
 setting_emit(void *arg, const char *key, const char *value)
 {
     const struct stats_sink *s = arg;
 
-    if (!s->tenant || strcmp(key, "write_levels") != 0) {
+    if (!s->tenant || (strcmp(key, "write_levels") != 0 && strcmp(key, "operators") != 0)) {
         stats_emit(arg, key, value);
     }
 }

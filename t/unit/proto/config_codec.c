@@ -70,7 +70,8 @@ Test(config_codec, pools_return_whole_or_not_at_all)
     config.pools = memset(text, 'x', sizeof text - 1);
     config.values.of[CLUSTER_SET_POOLS] =
         cluster_config_pools_digest(cluster_config_pools(&config));
-    after = slice_of(parts, (size_t)(config_codec_write_pools(parts, &config) - parts));
+    after = slice_of(
+        parts, (size_t)(config_codec_write_text(parts, cluster_config_pools(&config)) - parts));
     cr_assert(decodes(encode()) && strcmp(got.pools, text) == 0);
     parts[9] = 'y';
     cr_expect(!decodes(encode()), "another digest");
@@ -78,5 +79,29 @@ Test(config_codec, pools_return_whole_or_not_at_all)
     for (int i = 0; i < 110; i++) {
         after.len--;
         cr_assert(!decodes(encode()));
+    }
+}
+
+Test(config_codec, rights_return_whole_and_no_part_of_them_does)
+{
+    static char names[2 * CLUSTER_CONFIG_PART + 2], body[32], parts[3 * CLUSTER_CONFIG_PART];
+    struct rights_news sent = { memset(names, 'n', sizeof names - 1),
+                                2,
+                                { { 0, "a" }, { 0, "bc" } } };
+    struct rights_news read;
+    size_t len = (size_t)(config_codec_write_rights(body, &sent) - body);
+    char *end = parts;
+
+    for (unsigned i = 0; i <= sent.count; i++) {
+        end = config_codec_write_text(end, rights_news_text(&sent, i));
+    }
+    for (size_t cut = 0; cut < 12; cut++) {
+        struct input in = { .rest = slice_of(body, len) };
+
+        config_codec_read_rights(&in, slice_of(parts, (size_t)(end - parts) - cut), &read);
+        cr_assert_eq(in.bad, cut > 0, "without %zu bytes", cut);
+        cr_assert(cut > 0 || (read.count == 2 && strcmp(read.names, names) == 0 &&
+                              strcmp(read.asked[1].pools, "bc") == 0 &&
+                              read.asked[0].digest == cluster_config_pools_digest(SLICE("a"))));
     }
 }

@@ -442,7 +442,7 @@ Test(gossip_codec, unknown_messages_are_skipped)
         size_t n = gossip_codec_write(&m[i], body, sizeof body);
 
         packet_tlv(&p, (int)m[i].kind, body + 3, n - 3 + 5); /* five bytes more than we know */
-        packet_tlv(&p, i % 2 ? GOSSIP_CONFIG + 1 : GOSSIP_CLOCK + 1, body, 40);
+        packet_tlv(&p, i % 2 ? GOSSIP_RIGHTS + 1 : GOSSIP_CLOCK + 1, body, 40);
     }
     cr_assert(
         eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_CODEC_OK));

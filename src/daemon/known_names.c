@@ -1,0 +1,97 @@
+#include "daemon/known_names.h"
+#include "base/log.h"
+#include "daemon/os/small_file.h"
+#include "node/core/node.h"
+#include "settings/login_names.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static void
+path_find(struct known_names *k, const struct settings *s)
+{
+    const char *runtime = getenv("RUNTIME_DIRECTORY"); /* systemd separates several by colons */
+    int len = 0;
+
+    if (s->disk.data_dir[0] != '\0' && !settings_is_gateway(s)) {
+        len = snprintf(k->path, sizeof k->path, "%s/.logins", s->disk.data_dir);
+    } else if (s->ext.memory_file[0] != '\0' && settings_holds_keys(s)) {
+        len = snprintf(k->path, sizeof k->path, "%s.logins", s->ext.memory_file);
+    } else if (runtime != NULL && runtime[0] == '/') {
+        len = snprintf(k->path, sizeof k->path, "%.*s/.logins-%lld", (int)strcspn(runtime, ":"),
+                       runtime, (long long)s->net.port);
+    }
+    k->path[len > 0 && (size_t)len < sizeof k->path ? len : 0] = '\0';
+}
+
+/* Returns NULL, or why the file is unusable. Its folder may be shared, as /dev/shm is. */
+static const char *
+file_read(int fd, char *room, size_t *ret_len)
+{
+    struct login_name name;
+    struct stat st;
+    size_t lines = 0;
+
+    if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || (st.st_uid != geteuid() && st.st_uid != 0)) {
+        return "it is no regular file of this user";
+    }
+    if (room == NULL || small_file_read(fd, room, LOGIN_NAMES_BYTES + 1, ret_len) != ERR_OK) {
+        return "it cannot be read";
+    }
+    for (size_t i = 0; i < *ret_len; i++) {
+        lines += room[i] == '\n';
+    }
+    for (struct slice rest = slice_of(room, *ret_len); login_names_take(&rest, &name);) {
+        lines--;
+    }
+    return lines == 0 && *ret_len > 0 && room[*ret_len - 1] == '\n' ? NULL : "it is damaged";
+}
+
+void
+known_names_load(struct known_names *k, struct node *n)
+{
+    path_find(k, n->settings);
+    int fd = k->path[0] ? open(k->path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK) : -1;
+
+    if (fd < 0 && (k->path[0] == '\0' || errno == ENOENT)) {
+        return;
+    }
+    const char *why = fd < 0 ? strerror(errno) : NULL;
+    char *room = malloc(LOGIN_NAMES_BYTES + 1);
+    size_t len = 0;
+
+    why = why != NULL ? why : file_read(fd, room, &len);
+    if (why != NULL) {
+        log_line(LOG_LEVEL_ERROR,
+                 "auth: cannot use %.200s, %s; only the logins in operators have all rights",
+                 k->path, why);
+    }
+    node_rights_learn(n, why != NULL ? SLICE(LOGIN_NAMES_CLOSED) : slice_of(room, len));
+    free(room);
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+}
+
+void
+known_names_save(struct known_names *k, const struct node *n)
+{
+    const char *names = node_rights_table(n)->names;
+
+    if (names == NULL || names == k->saved || k->path[0] == '\0') {
+        return;
+    }
+    k->saved = names;
+    int error = small_file_replace(k->path, login_names_text(names));
+
+    if (error != 0) {
+        log_line(LOG_LEVEL_WARNING,
+                 "auth: cannot write %.200s, %s; set operators, or a restart may forget which "
+                 "logins were tenants",
+                 k->path, strerror(error));
+    }
+}

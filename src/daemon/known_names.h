@@ -1,0 +1,23 @@
+/*
+ * known_names.h - keeps the known names of logins (settings/login_names.h) over a restart.
+ *
+ * The file is ".logins" in the data directory, where all releases ignore names with a leading dot.
+ * Without one, it is the memory file's name with ".logins", or else ".logins-PORT" in
+ * $RUNTIME_DIRECTORY. Main thread. Tested in t/cluster/login_rights.py.
+ */
+#pragma once
+#include <limits.h>
+
+struct node;
+
+/* Starts zeroed. */
+struct known_names {
+    char path[PATH_MAX]; /* empty: there is no place for the file */
+    const char *saved;   /* the names of the last attempt */
+};
+
+/* Gives the node the names of its last run. If the file is damaged, logs that; only operators then
+ * have all rights. Call before clients are served. */
+void known_names_load(struct known_names *k, struct node *n);
+/* Saves the node's names if they have changed. Logs a failure. */
+void known_names_save(struct known_names *k, const struct node *n);

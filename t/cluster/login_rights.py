@@ -1,0 +1,150 @@
+#!/usr/bin/python3
+"""Only operators have all rights, and no missing, late or invalid file widens a right."""
+
+import os
+import signal
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import tap  # noqa: E402
+import tenants  # noqa: E402
+import web  # noqa: E402
+from cluster import Node, free_ports, poll  # noqa: E402
+from logins import login  # noqa: E402
+from rights_site import ALL, GATEWAY, Site, connect, rights, rights_of, users, writes  # noqa: E402
+from server import exits, wait_until  # noqa: E402
+
+SHOP, BLOG = "shop prefix=shop: users=shop\n", "blog prefix=blog: users=blog\n"
+WIKI = "wiki prefix=wiki: users=wiki\n"
+OF_SHOP, OF_BLOG = writes(b"shop:k", b"shop:secret:k"), writes(b"blog:k")
+ROOT = login(b"pw", b"root")
+
+
+def findings(server):
+    return server.once(b"stats findings\r\n").decode()
+
+
+def operators_hold_where_the_setting_is_missing():
+    with Site(users("root", "shop", "stray"), SHOP, count=2) as s:
+        tap.ok(s.has("stray", ALL), "without the setting, a login without a pool has all rights")
+        tap.ok("the login stray has all rights" in findings(s.gateway), "that is a finding")
+        s.write(0, conf="operators = root\n")
+        tap.ok(s.has("stray", set()), "one node's setting ends that everywhere")
+        tap.ok(s.has("root", ALL) and s.has("shop", OF_SHOP), "the others keep theirs")
+        tap.ok("operators is not set" in findings(s.server(1)), "the missing line is a finding")
+        s.write(0, conf="threads = 1\n")
+        s.kill(GATEWAY)
+        s.start(GATEWAY)
+        tap.ok(s.has("root", ALL) and s.has("stray", set()), "its loss widens nothing")
+        s.write(conf="operators = root,shop\n")
+        tap.ok(s.has("shop", ALL), "it makes a tenant an operator")
+        with connect(s.gateway, "shop") as conn:
+            s.write(conf="operators = root\n")
+            tap.ok(poll(lambda: rights_of(conn) == OF_SHOP), "an open connection follows it back")
+
+
+def rights_narrow_at_once_and_widen_by_agreement():
+    with Site(users("root", "shop", "blog", "wiki"), SHOP[:-1] + " readers=blog\n" + BLOG,
+              "operators = root\n") as s:
+        s.kill(2)
+        final = SHOP + "secret prefix=shop:secret: users=blog\n" + BLOG + WIKI
+        s.write(0, pools=final)
+        of_both = OF_BLOG | {("r", b"shop:secret:k")}
+        tap.ok(s.has("blog", of_both) and s.has("shop", writes(b"shop:k")),
+               "one node's file narrows them everywhere, beside a dead node")
+        tap.ok(s.has("wiki", set()), "a new tenant waits")
+        with connect(s.gateway, "shop") as conn, s.server(1).conn() as root:
+            tap.is_((conn.ask(b"flush_all\r\n"), root.get(b"shop:k"), root.get(b"shop:secret:k")),
+                    (b"OK\r\n", None, b"x"), "a flush follows the narrower rights")
+        s.kill(GATEWAY)
+        s.start(GATEWAY)
+        tap.ok(s.has("blog", of_both), "a new gateway learns them")
+        s.write(pools=final)
+        s.start(2)
+        tap.ok(s.has("wiki", writes(b"wiki:k")) and
+               s.has("blog", writes(b"blog:k", b"shop:secret:k")), "agreement widens them")
+
+
+def former_tenant_stays_one():
+    with Site(users("root", "shop", "blog"), SHOP + BLOG, count=1) as s:
+        s.write(pools=SHOP)
+        tap.ok(s.has("blog", set()), "without its pool, it has no rights")
+        s.kill(GATEWAY)
+        s.start(GATEWAY)
+        tap.ok(s.has("root", ALL) and s.has("blog", set()), "nor at a gateway that never saw it")
+        s.write(pools=SHOP + WIKI)
+        tap.ok(s.server(0).logs('unknown user "wiki"'), "pools that come before their user wait")
+        s.write(users=users("root", "shop", "wiki"), pools=SHOP)
+        tap.ok(poll(lambda: "wiki has no rights" in findings(s.gateway)), "it is no operator")
+
+
+def files_remember_tenants():
+    for option, saved in ("--data-dir={}/data", "data/.logins"), ("--memory-file={}/m", "m.logins"):
+        with tenants.files() as f:
+            f.users.write_text(users("root", "shop", "blog"))
+            options = *f.options, option.format(f.folder)
+            for pools, damage, wanted in ((SHOP + BLOG, None, [ALL, OF_BLOG]),
+                                          (SHOP + BLOG.replace("=blog\n", "=Blog\n"), None,
+                                           [ALL, set()]), ("", "3bl", [set(), set()])):
+                f.change(pools)
+                if damage:
+                    (f.folder / saved).write_text(damage)
+                with Node(0, *options) as node:
+                    tap.ok(wait_until(lambda n=node, w=wanted: [
+                        rights(n, "root"), rights(n, "blog")] == w), f"{saved}: {pools!r}")
+                    tap.ok(not damage or node.logs("it is damaged"), "damage is logged")
+
+
+def process_without_its_cluster_grants_nothing():
+    with tenants.files(SHOP) as f:
+        f.users.write_text(users("root", "shop", "stray"))
+        options = *f.options, f"--join=127.0.0.1:{free_ports(1)[0]}", "--gossip-profile=local"
+        with Node(0, *options, "--weight=0", "--operators=root") as gateway:
+            tap.is_([rights(gateway, name) for name in ("root", "shop", "stray")],
+                    [{("admin", b"")}, set(), set()], "only an operator can repair a gateway")
+        with Node(0, *options, "-t", "1") as node:
+            tap.ok(poll(lambda: rights(node, "shop") == OF_SHOP), "a lone node serves its tenants")
+            tap.is_(rights(node, "stray"), set(), "but cannot know what the cluster's others are")
+            with connect(node, "stray") as conn:
+                tap.is_(conn.ask(b"get shop:k\r\n"), b"END\r\n", "their gets miss")
+
+
+def removed_user_loses_connections_and_streams():
+    with tenants.files(SHOP + BLOG) as f:
+        f.users.write_text("# name:password\n  #old:pw\n# teams\n" + users("root", "shop", "blog"))
+        with Node(0, *f.options, "--http=127.0.0.1:0", "--operators=root", login=ROOT) as node, \
+                connect(node, "shop") as shop, connect(node, "blog") as blog, \
+                connect(node, "blog") as watcher, node.conn() as root:
+            tap.is_([connect(node, name) for name in ("#old", "old")], [None] * 2, "comments")
+            for conn, wanted in (root, "blog blog root shop"), (blog, "blog blog"):
+                tap.is_(sorted(user for name, user in conn.stats(b"conns").items()
+                               if name.endswith(":user")), wanted.split(), "stats conns")
+            watcher.ask(b"watch mutations\r\n")
+            stream = web.Stream(node, "/events", tenants.User(node, "blog").headers)
+            f.users.write_text("root:pw\nshop:next\n#blog:pw\n")
+            node.proc.send_signal(signal.SIGHUP)
+            tap.ok(blog.closed() and watcher.closed(), "its connections are closed")
+            tap.ok(stream.answer.status == 200 and wait_until(stream.ended.is_set), "so are events")
+            tap.is_(shop.ask(b"mg shop:k\r\n"), b"EN\r\n", "a new password closes none")
+
+
+def config_check_names_logins():
+    with tenants.files(SHOP) as f, Node(0) as node:
+        f.users.write_text("#old:pw\n" + users("root", "shop", "stray"))
+        conf = f.folder / "conf"
+        for line, wanted in (("", ["root has all rights", "stray has all rights"]),
+                             ("operators = root,old", ["stray has no rights", "old is not in"])):
+            conf.write_text(f"auth_file = {f.users}\npools_file = {f.pools}\n{line}\n")
+            code, said = node.ctl("config", "check", str(conf))
+            tap.ok(code == 0 and said.count("warning: the") == 2 and
+                   all(text in said for text in wanted), f"with {line!r}", said)
+    tap.ok("between commas" in exits("--operators=root:pw")[1], "another syntax is refused")
+
+
+if __name__ == "__main__":
+    tap.run([operators_hold_where_the_setting_is_missing,
+             rights_narrow_at_once_and_widen_by_agreement, former_tenant_stays_one,
+             files_remember_tenants, process_without_its_cluster_grants_nothing,
+             removed_user_loses_connections_and_streams, config_check_names_logins])
