@@ -4,6 +4,7 @@
 import json
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -67,6 +68,14 @@ def tenants_join_the_file_of_users():
             tap.is_(pathlib.Path(run, "users").read_text(), f"default:pw\n{tenants}\n", "logins")
 
 
+def nodes_and_gateways_name_their_operators():
+    for values, wanted in (({}, ["default,ci"] * 2), ({"image": {"tag": "0.4.0"}}, [])):
+        text = template(auth={"enabled": True, "operators": ["ci"]}, gateway={"enabled": True},
+                        **values)[1]
+        tap.is_(re.findall(r'MAGPIE_OPERATORS, value: "(.*)"', text), wanted, f"with {values}")
+
+
 if __name__ == "__main__":
     tap.run([server_reads_the_rendered_pools, pools_that_would_stop_a_pod_are_refused,
-             tenants_join_the_file_of_users] if has("chart", "helm") else [])
+             tenants_join_the_file_of_users, nodes_and_gateways_name_their_operators]
+            if has("chart", "helm") else [])

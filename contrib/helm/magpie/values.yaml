@@ -139,6 +139,8 @@ auth:
   existingPasswordSecret: ""
   # A Secret with the key "users", which has a line NAME:PASSWORD for each user of the pools.
   tenantsSecret: ""
+  # Logins of that Secret that have all rights, as auth.username has.
+  operators: []
 
 # Require TLS from clients, also for HTTP.
 tls:

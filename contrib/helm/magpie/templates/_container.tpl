@@ -65,7 +65,7 @@ command:
       renew cluster.keys cluster.keys '' 9999 '^[[:space:]]*[A-Za-z0-9+/]{43}='
       {{- if $top.Values.auth.tenantsSecret }}
       renew password login {{ $top.Values.auth.username }}: 1 .
-      renew tenants tenants '' 9999 '.:.|^$'
+      renew tenants tenants '' 9999 '.:.|^$|^ *#'
       all=$(cat /run/magpie/login /run/magpie/tenants) && copy=/run/magpie/users || return
       test -e $copy && test "$all" = "$(cat $copy)" && return
       printf '%s\n' "$all" > $copy.next && mv $copy.next $copy
@@ -104,6 +104,9 @@ command: [{{ append $before "magpied" | join ", " }}]
   {{- end }}
   {{- if .Values.auth.enabled }}
   - {name: MAGPIE_AUTH_FILE, value: /run/magpie/users}
+  {{- if not (toString .Values.image.tag | regexMatch "^v?0\\.[1-4]\\.0") }}
+  - {name: MAGPIE_OPERATORS, value: {{ prepend (.Values.auth.operators | default list) .Values.auth.username | join "," | quote }}}
+  {{- end }}
   {{- end }}
   {{- if .Values.tls.enabled }}
   - {name: MAGPIE_TLS, value: "yes"}
