@@ -30,6 +30,8 @@ def operators_hold_where_the_setting_is_missing():
     with Site(users("root", "shop", "stray"), SHOP, count=2) as s:
         tap.ok(s.has("stray", ALL), "without the setting, a login without a pool has all rights")
         tap.ok("the login stray has all rights" in findings(s.gateway), "that is a finding")
+        tap.ok(b"own login" in s.server(0).once(b"config set operators=rooot\r\n"),
+               "config set does not lock its client out")
         s.write(0, conf="operators = root\n")
         tap.ok(s.has("stray", set()), "one node's setting ends that everywhere")
         tap.ok(s.has("root", ALL) and s.has("shop", OF_SHOP), "the others keep theirs")

@@ -14,6 +14,8 @@
 #include "base/num.h"
 #include "cluster/agreement.h"
 #include "encoding/tokenize.h"
+#include "node/core/tenant.h"
+#include "settings/login_names.h"
 #include "settings/settings_cluster.h"
 #include "settings/write_level.h"
 
@@ -262,6 +264,11 @@ lockout_check(const struct exec_ctx *x, const struct settings *draft, struct err
     if (n->auth && draft->auth.require_login && !x->client->is_logged_in &&
         x->client->accepts != SESSION_TRUSTED) {
         return err_set(d, ERR_DENIED, "require_login: log in first, which proves that logins work");
+    }
+    if (x->client->is_logged_in && draft->auth.operators[0] != '\0' &&
+        !settings_equal(draft, n->settings, &setting_table[SETTING_operators]) &&
+        !login_names_list_has(draft->auth.operators, x->client->tenant->login)) {
+        return err_set(d, ERR_DENIED, "operators: your own login must be among them");
     }
     err_t e = connections_check(x, draft->net.max_connections, d);
 
