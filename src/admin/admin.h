@@ -40,6 +40,7 @@ struct admin {
     bool loopback;                   /* true if HTTP listens on loopback only */
     bool clustered;                  /* true if the node is in a cluster or joining one */
     bool hides_keys;                 /* true with -X, which also covers other nodes' replies */
+    struct slice key_prefix;         /* of a gateway; other nodes' replies still have it */
     enum settings_commands commands; /* which clients may send cluster commands */
     /* Returns false if the value is too large for the node. NULL: no limit. */
     bool (*fits)(void *arg, struct slice key, size_t value_len, uint32_t flags);

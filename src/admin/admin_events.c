@@ -1,6 +1,7 @@
 #include "admin/admin_events.h"
 #include "admin/admin_handler.h"
 #include "base/num.h"
+#include "encoding/namespace_text.h"
 #include "encoding/uri.h"
 
 #define SILENT_MAX 15 /* ticks between keep-alives: proxies close idle connections */
@@ -182,12 +183,15 @@ put_event(const char *event, struct slice line, struct slice key, struct buf *ou
 }
 
 bool
-admin_events_line(struct admin_events *e, struct slice line, struct buf *out)
+admin_events_line(struct admin_events *e, struct slice line, bool self, struct buf *out)
 {
     struct slice type = field_find(line, "type"), text = field_find(line, "key"), key = SLICE("");
     char room[KEY_MAX];
     const char *event = NULL;
 
+    if (!self && text.len > 0 && !namespace_text_strip(e->admin->key_prefix, &text)) {
+        return true;
+    }
     if (text.len > 0 && e->admin->hides_keys) {
         key = SLICE("(hidden)"); /* as this node's own watcher writes it */
     } else if (text.len > 0 && uri_decode(text, room, sizeof room, &key.len)) {

@@ -27,7 +27,9 @@ const char *admin_events_command(const struct admin_events *e, bool self);
  * of memory or if the node does not reply. */
 bool admin_events_addresses(const struct admin_events *e, struct buf *ret);
 
-/* Appends the event, if any, for a "watch" line without CRLF. Returns false if out of memory. */
-MUST_CHECK bool admin_events_line(struct admin_events *e, struct slice line, struct buf *out);
+/* Appends the event, if any, for a "watch" line without CRLF. self: it is from this process.
+ * Returns false if out of memory. */
+MUST_CHECK bool admin_events_line(struct admin_events *e, struct slice line, bool self,
+                                  struct buf *out);
 /* Appends the eviction count or a keep-alive, if due. Returns false if out of memory. */
 MUST_CHECK bool admin_events_tick(struct admin_events *e, struct buf *out);

@@ -21,8 +21,10 @@ struct slice stat_lists_next(struct slice *commands);
 MUST_CHECK bool stat_lists_write(struct slice commands, struct buf *out);
 MUST_CHECK bool stat_lists_write_heading(struct slice command, struct buf *out);
 /* Appends the rows of the replies, without END.  Returns ERR_DENIED and leaves *replies at the
- * error if the first command has failed.  A later one that has failed is left out. */
+ * error if the first command has failed.  A later one that has failed is left out.  With a
+ * key_prefix, only keys and prefixes that begin with it stay, and without it. */
 MUST_CHECK err_t stat_lists_join(struct slice commands, struct slice *replies,
-                                 enum stat_lists_hide hide, struct buf *out);
+                                 enum stat_lists_hide hide, struct slice key_prefix,
+                                 struct buf *out);
 /* Returns the rows of one command, or an empty slice. */
 struct slice stat_lists_find(const struct buf *joined, const char *command);

@@ -101,6 +101,8 @@ worker_new(struct node *n, unsigned index)
     buffer_budget_update(w);
     time_slice_init(&w->time_slice, n->settings);
     request_limit_init(w);
+    w->key_prefix = settings_key_prefix(n->settings);
+    w->edits_batches = w->limits_requests || w->key_prefix.len > 0;
     w->replicates = n->wal != NULL;
     w->admits = w->replicates || w->flash != NULL;
     (void)wal_buffer_turn_end(w); /* makes the store start recording evictions */
@@ -269,6 +271,7 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
         node_free(n);
         return NULL;
     }
+    watches_set_key_prefix(n->watches, settings_key_prefix(settings));
     store_count_prefixes_by(n->store, copy_keep_is_primary, n);
     return n;
 }

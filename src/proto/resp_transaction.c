@@ -100,3 +100,67 @@ resp_transaction_read(const struct resp_parser *p, const struct resp_env *env, s
     transaction_fill(ret, slice_of(in.ptr, in.len - s.rest.len), p->three, writes, reads_value);
     return ret->value.len;
 }
+
+/* -- another key ------------------------------------------------------------------------------- */
+
+static bool
+word_add(struct buf *out, struct slice word)
+{
+    return buf_printf(out, "$%zu\r\n", word.len) && buf_add(out, word.ptr, word.len) &&
+           buf_add(out, "\r\n", 2);
+}
+
+/* Writes a step with a key or of a multi-key command. was_in_keys: that had begun before it. */
+static bool
+step_write(const struct resp_steps *s, const struct command *step, bool was_in_keys,
+           struct slice key, struct buf *out)
+{
+    const struct resp_parser *p = &s->parser;
+    bool has_values = p->verb == REDIS_MSET;
+
+    if (was_in_keys) { /* an empty key keeps its error */
+        return word_add(out, step->op == OP_ERROR ? SLICE("") : key) &&
+               (!has_values || word_add(out, step->value));
+    }
+    if (p->in_keys) {
+        const char *name = resp_row((enum redis_verb)p->verb)->name;
+
+        return buf_printf(out, "*%u\r\n", 1 + (p->left << has_values)) &&
+               word_add(out, slice_of(name, strlen(name)));
+    }
+    bool ok = buf_printf(out, "*%u\r\n", s->words.count);
+
+    for (uint32_t i = 0; ok && i < s->words.count; i++) {
+        ok = i < RESP_WORDS_MAX && word_add(out, i == 1 ? key : s->words.word[i]);
+    }
+    return ok;
+}
+
+bool
+resp_transaction_rename(struct command *c, const struct resp_env *env, struct buf *out)
+{
+    struct resp_steps s = { .rest = c->value };
+    bool ok = true;
+
+    while (ok && s.rest.len > 0) {
+        bool was_in_keys = s.parser.in_keys;
+        struct command step;
+        uint64_t skip = 0;
+        size_t used = 0;
+        enum resp_result what = resp_parse(&s.parser, env, s.rest, &s.words, &step, &used, &skip);
+
+        if ((what > RESP_TOTAL && what != RESP_EMPTY) ||
+            out->len > c->value.len + RESP_MULTI_BYTES) {
+            return false;
+        }
+        if (s.parser.in_keys || (what == RESP_CMD && op_has(step.op, CMD_KEY))) {
+            ok = step_write(&s, &step, was_in_keys, c->key, out);
+        } else if (what == RESP_CMD || what == RESP_OWN) {
+            ok = buf_add(out, s.rest.ptr, used);
+        }
+        s.rest = slice_from(s.rest, used);
+    }
+    c->value = slice_of(out->ptr, out->len);
+    c->value_len = (uint32_t)out->len;
+    return ok;
+}

@@ -5,9 +5,10 @@
  * executes its steps at one moment (node/command/exec_transaction.c). That serves a MULTI on one
  * key, and the single commands that no other operation expresses, such as DELIFEQ.
  *
- * No clock, no allocation. Tested in t/unit/node/session/redis_multi.c and t/fuzz/redis.c.
+ * No clock. Tested in t/unit/node/session/redis_multi.c and t/fuzz/redis.c.
  */
 #pragma once
+#include "base/buf.h"
 #include "proto/resp.h"
 
 /* Reads the steps of a transaction. */
@@ -35,3 +36,7 @@ void resp_transaction_wrap(struct command *c, struct slice text);
  * and leaves *ret undefined unless several of them name a key, and all name the same. */
 size_t resp_transaction_read(const struct resp_parser *p, const struct resp_env *env,
                              struct slice in, struct command *ret);
+/* Appends the steps of a transaction to *out, with c->key in place of their key, and makes that its
+ * value. Returns false if out of memory, or if it grows by more than RESP_MULTI_BYTES. */
+MUST_CHECK bool resp_transaction_rename(struct command *c, const struct resp_env *env,
+                                        struct buf *out);

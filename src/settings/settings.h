@@ -430,6 +430,13 @@ settings_is_gateway(const struct settings *s)
     return s->cluster.weight == 0 && settings_has_join(s) && !s->cluster.witness;
 }
 
+/* Returns the setting key_prefix, which may be empty.  Any thread. */
+static inline struct slice
+settings_key_prefix(const struct settings *s)
+{
+    return slice_of(s->cluster.key_prefix, strlen(s->cluster.key_prefix));
+}
+
 /* True if a process with cluster_keys refuses unencrypted traffic.  Any thread. */
 static inline bool
 settings_refuse_plain(const struct settings_cluster *c)

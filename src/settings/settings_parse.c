@@ -8,6 +8,7 @@
 
 #include "base/lines.h"
 #include "base/num.h"
+#include "encoding/uri.h"
 #include "settings/memcached_errors.h"
 #include "settings/settings_cluster.h"
 
@@ -407,6 +408,19 @@ net_check(const struct settings *s, struct err_detail *d)
 }
 
 static err_t
+key_prefix_check(const struct settings *s, struct err_detail *d)
+{
+    struct slice prefix = settings_key_prefix(s);
+
+    if (prefix.len > 0 && !settings_is_gateway(s)) {
+        return err_set(d, ERR_INVALID, "key_prefix is only for a gateway (weight=0 and join)");
+    }
+    return prefix.len == 0 || uri_is_word(prefix)
+               ? ERR_OK
+               : err_set(d, ERR_INVALID, "key_prefix must not have a blank or a control character");
+}
+
+static err_t
 login_options_check(const struct settings *s, struct err_detail *d)
 {
     bool has_udp = s->net.udp_port != 0 && s->net.unix_socket[0] == '\0';
@@ -525,6 +539,7 @@ settings_check(const struct settings *s, struct err_detail *d)
         e = err_set(d, ERR_INVALID, "tenant is only for a gateway (weight=0)");
     }
     e = e ? e : login_names_check_list(s->auth.operators, d);
+    e = e ? e : key_prefix_check(s, d);
     return e ? e : settings_check_tls(s, d);
 }
 

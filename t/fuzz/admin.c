@@ -114,7 +114,7 @@ run_stream(const struct admin *a, const struct admin_response *r)
     require(strlen(admin_events_command(&e, false)) > 2 &&
             strlen(admin_events_command(&e, true)) > 2);
     for (struct slice lines = answers; lines.len > 0;) {
-        require(admin_events_line(&e, take(&lines, "\n"), &out));
+        require(admin_events_line(&e, take(&lines, "\n"), false, &out));
     }
     for (unsigned tick = 0; tick < 20; tick++) {
         require(admin_events_tick(&e, &out));

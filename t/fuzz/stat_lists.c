@@ -11,7 +11,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 
 static void
-join_check(struct slice replies, enum stat_lists_hide hide)
+join_check(struct slice replies, enum stat_lists_hide hide, struct slice key_prefix)
 {
     const struct slice commands = SLICE("stats apps,stats prefixes,stats findings");
     struct buf out = { 0 };
@@ -19,7 +19,7 @@ join_check(struct slice replies, enum stat_lists_hide hide)
 
     assert(is_written && out.len == commands.len + 4);
     out.len = 0;
-    err_t e = stat_lists_join(commands, &replies, hide, &out);
+    err_t e = stat_lists_join(commands, &replies, hide, key_prefix, &out);
     struct slice rest = slice_of(out.ptr, out.len);
 
     assert((e == ERR_OK) == (out.len > 0));
@@ -35,8 +35,9 @@ join_check(struct slice replies, enum stat_lists_hide hide)
 int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    join_check(slice_of(bytes, len), STAT_LISTS_HIDE_NOTHING);
-    join_check(slice_of(bytes, len), STAT_LISTS_HIDE_KEYS);
-    join_check(slice_of(bytes, len), STAT_LISTS_HIDE_ALL);
+    join_check(slice_of(bytes, len), STAT_LISTS_HIDE_NOTHING, SLICE(""));
+    join_check(slice_of(bytes, len), STAT_LISTS_HIDE_KEYS, SLICE(""));
+    join_check(slice_of(bytes, len), STAT_LISTS_HIDE_ALL, SLICE(""));
+    join_check(slice_of(bytes, len), STAT_LISTS_HIDE_NOTHING, SLICE("p:"));
     return 0;
 }

@@ -236,10 +236,13 @@ member_poll_run_for_keys(struct member_poll *p, struct err_detail *d)
 
     if (slice_is(stat_rows_find(p->cluster, "gateway"), "yes")) {
         e = stat_query_ask(p->link, "stats settings all", &rows, d);
-        p->is_of_tenant = !e && stat_rows_find(stat_query_of(&rows), "tenant").len > 0;
+        bool has_prefix = stat_rows_find(stat_query_of(&rows), "key_prefix").len > 0;
+
+        p->is_of_gateway = !e && (stat_rows_find(stat_query_of(&rows), "tenant").len > 0 ||
+                                  (has_prefix && !p->ignores_key_prefix));
     }
     buf_free(&rows);
-    p->cluster = p->is_of_tenant ? SLICE("") : p->cluster;
+    p->cluster = p->is_of_gateway ? SLICE("") : p->cluster;
     return e ? e : member_poll_run(p, d);
 }
 

@@ -37,10 +37,11 @@ struct member_poll {
      * The server asks the members if it can, and leaves out keys: node/stats/stats_member.c. */
     const char *commands;
     const char *(*choose)(const struct listed_member *m); /* if set, returns them per member */
+    bool ignores_key_prefix;                              /* for member_poll_run_for_keys() */
 
     struct member_reply *reply; /* the result, in the order of the member list */
     size_t count;
-    bool is_of_tenant; /* see member_poll_run_for_keys() */
+    bool is_of_gateway; /* see member_poll_run_for_keys() */
 };
 
 /* For `skips`: true if the member does not serve, so that its keys may be outdated. */
@@ -50,8 +51,8 @@ bool member_poll_is_down(const struct member_reply *r);
 /* Returns when all members have replied or failed.  Fails if out of memory, or if the link fails
  * while it is the only source.  The caller calls member_poll_fini() in any case. */
 MUST_CHECK err_t member_poll_run(struct member_poll *p, struct err_detail *d);
-/* The same, but a gateway that is a tenant is asked in place of the members: they would give other
- * rights, or none.  Sets is_of_tenant then. */
+/* The same, but a gateway with `tenant` or `key_prefix` is asked in place of the members: they
+ * would give other rights or other keys.  Sets is_of_gateway then. */
 MUST_CHECK err_t member_poll_run_for_keys(struct member_poll *p, struct err_detail *d);
 /* Fails if the poll had no member to ask, so that an empty result would mean nothing. */
 MUST_CHECK err_t member_poll_check_asked(const struct member_poll *p, struct err_detail *d);

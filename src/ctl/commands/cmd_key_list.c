@@ -37,7 +37,7 @@ static err_t
 member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
 {
     const struct listing *s = p->arg;
-    struct keylist list = { .prefix = s->prefix, .is_paged = p->is_of_tenant };
+    struct keylist list = { .prefix = s->prefix, .is_paged = p->is_of_gateway };
     struct keylist_key key;
     bool some = true;
     err_t e = keylist_ask(&list, l, &r->why);

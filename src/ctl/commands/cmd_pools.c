@@ -181,7 +181,8 @@ cmd_pools_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
                                 .timeout = c->link.timeout,
                                 .cluster = stat_query_of(&cluster),
                                 .skips = member_has_no_pools,
-                                .ask = member_ask };
+                                .ask = member_ask,
+                                .ignores_key_prefix = true };
 
     e = e ? e : member_poll_run_for_keys(&poll, d);
     if (!e && !report_fill(&poll, &report)) {
@@ -189,7 +190,7 @@ cmd_pools_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
     }
     if (!e && report.nodes == 0) {
         e = err_set(d, ERR_DENIED, "no node reports its pools");
-    } else if (!e && poll.is_of_tenant) {
+    } else if (!e && poll.is_of_gateway) {
         e = options_print(&report, (c->given & SUBCOMMAND_JSON) != 0, d);
     } else if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         struct output s;

@@ -98,7 +98,7 @@ member_ask(const struct member_poll *p, struct text_client *l, struct member_rep
     struct dumps *const *all = p->arg;
     err_t e = mark_ask(l, r);
 
-    return e || !*all ? e : dump_receive(*all, l, p->is_of_tenant, &r->why);
+    return e || !*all ? e : dump_receive(*all, l, p->is_of_gateway, &r->why);
 }
 
 /* -- all members ------------------------------------------------------------------------------- */

@@ -508,6 +508,7 @@ http_describe(struct http *h)
     h->admin.clustered = h->config.clustered;
     h->admin.was_ready = &h->was_ready;
     h->admin.hides_keys = !s->admin.dump_enabled;
+    h->admin.key_prefix = settings_key_prefix(s);
     h->admin.fits = http_fits;
     h->admin.fits_arg = h->config.node;
     h->admin.commands = (enum settings_commands)s->admin.cluster_commands;

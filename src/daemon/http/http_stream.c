@@ -56,7 +56,7 @@ take_lines(struct http_stream *s, struct watched *w)
     while (rest.len > 0 && (end = memchr(rest.ptr, '\n', rest.len)) != NULL) {
         size_t len = (size_t)(end - rest.ptr);
 
-        if (!admin_events_line(&s->events, slice_of(rest.ptr, len), &s->out)) {
+        if (!admin_events_line(&s->events, slice_of(rest.ptr, len), w == s->node, &s->out)) {
             return false;
         }
         rest = slice_from(rest, len + 1);

@@ -8,6 +8,7 @@
 #include "cluster/view.h"
 #include "encoding/base64.h"
 #include "encoding/tokenize.h"
+#include "proto/key_namespace.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -132,7 +133,7 @@ exec_where(struct worker *w, const struct words *words, struct reply *r)
     if (key.len == 0 || key.len > KEY_MAX) {
         r->code = RPL_BAD_FORMAT;
     } else {
-        where_answer(w, key, r);
+        where_answer(w, key_namespace_add_listed(w->key_prefix, key, bytes), r);
     }
     return true;
 }

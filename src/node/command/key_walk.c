@@ -5,6 +5,7 @@
 #include "encoding/uri.h"
 #include "node/core/client.h"
 #include "node/core/tenant.h"
+#include "proto/key_namespace.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -33,6 +34,31 @@ key_write(struct key_walk *walk, struct slice key)
            buf_add(out, coded, len) && buf_add(out, " b\r\n", 4);
 }
 
+bool
+key_walk_add_prefix(struct key_walk *walk, struct slice prefix)
+{
+    char text[2 * KEY_NAMESPACE_MAX];
+    size_t len = 0;
+
+    if (prefix.len == 0) {
+        return true;
+    }
+    for (size_t i = 0; i < prefix.len; i++) {
+        if (walk->action == WALK_LIST && strchr("*?[\\", prefix.ptr[i])) {
+            text[len++] = '\\';
+        }
+        text[len++] = prefix.ptr[i];
+    }
+    /* A longer prefix would miss the keys that were shortened. */
+    if (len + walk->text_len > (walk->action == WALK_LIST ? PATTERN_MAX : KEY_NAMESPACE_KEPT)) {
+        return false;
+    }
+    memmove(walk->text + len, walk->text, walk->text_len);
+    memcpy(walk->text, text, len);
+    walk->text_len = (uint16_t)(walk->text_len + len);
+    return true;
+}
+
 static void
 budget_follow(struct client *d, size_t bytes)
 {
@@ -52,8 +78,9 @@ key_walk_add(struct client *d, struct slice keys)
     while (has_memory && walk_codec_next_key(&keys, &key)) {
         enum pool_right right = tenant_right_to_key(tenant, key);
 
-        if (right == POOL_RIGHT_NONE || walk->kind == KEY_WALK_DRY_RUN) {
-            walk->count += right == POOL_RIGHT_WRITE;
+        key = key_namespace_strip(d->worker->key_prefix, key);
+        if (right == POOL_RIGHT_NONE || key.len == 0 || walk->kind == KEY_WALK_DRY_RUN) {
+            walk->count += right == POOL_RIGHT_WRITE && key.len > 0;
             continue;
         }
         enum hash_set_result seen =

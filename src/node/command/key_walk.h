@@ -83,6 +83,9 @@ struct key_walk {
     size_t counted_bytes;  /* in the buffer budget */
 };
 
+/* Puts a gateway's key_prefix, which may be empty, before the pattern or the prefix. Returns false
+ * if the result is too long. */
+bool key_walk_add_prefix(struct key_walk *walk, struct slice prefix);
 /* Adds the keys of a step to the reply. Returns false if that gets too large. */
 MUST_CHECK bool key_walk_add(struct client *d, struct slice keys);
 /* Sends a line of progress, if the client has asked for them and one is due. */

@@ -22,6 +22,7 @@ struct bulkq;
 struct upload;
 struct redis_session; /* node/session/redis_session.h */
 struct peer_server;   /* node/forward/peer_server.h */
+struct sent_keys;     /* node/forward/sent_keys.h */
 struct tenant;        /* node/core/tenant.h */
 struct watcher;
 
@@ -108,6 +109,7 @@ struct client {
         uint64_t             near_claim;    /* ... or what its last read has waited for */
     };
     struct conn_row         *row;      /* its entry in "stats conns", or NULL */
+    struct sent_keys        *sent_keys; /* owned; NULL until a key_prefix shortens a key */
     struct redis_session    *redis;    /* of a client that speaks RESP, else NULL */
     struct tenant           *tenant;   /* owned; NULL without a login or a gateway's tenant */
 };

@@ -118,12 +118,13 @@ struct worker {
     struct time_slice     time_slice; /* of the holder */
     bool                  limits_requests; /* request_limit.h applies */
     size_t                replies_max; /* ... with this bound on stacked replies */
+    bool                  edits_batches; /* limits_requests, or there is a key_prefix */
     _Atomic(struct session *) session; /* see worker_session() */
     struct command        batch[BATCH_MAX];
     struct worker_mark marks[BATCH_MAX]; /* of the batch */
     struct store_prefetch prefetch;      /* keys that are about to be used */
     struct buf            blob;       /* RPL_BLOB replies are built here; the sender takes it */
-    struct buf            scratch[3]; /* of exec_transaction.c */
+    struct buf            scratch[3]; /* of exec_transaction.c, or of prefixed_batch.c */
     struct conn_addr      script_client; /* the last one that has sent a Redis script, */
     bool                  has_script;    /* ... until the driver has logged it */
     struct replyq_pool    replyq;     /* spare segments of reply queues */
@@ -146,6 +147,7 @@ struct worker {
     uint32_t              unblocked;  /* clients that a disk has blocked until this iteration */
     usec_t                unblocked_usec; /* the sum of their waits */
     struct metrics        forwarded;  /* outcomes at a gateway: node/forward/outcomes.h */
+    struct slice          key_prefix; /* that setting: node/session/prefixed_batch.h */
 };
 
 /* Returns the session that uses rx and tx, or NULL. Set by session.c. Any thread. */

@@ -9,6 +9,7 @@
 #include "node/forward/forward_stall.h"
 #include "node/forward/near_track.h"
 #include "node/forward/outcomes.h"
+#include "node/forward/sent_keys.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
 #include "node/replication/replicate.h"
@@ -52,6 +53,7 @@ void
 forward_fail_reply(struct client *d, struct replyq_segment *slot, const struct command *c,
                    enum reply_code why)
 {
+    struct command room;
     struct reply r;
 
     forward_error_reply(d->worker, c, why, &r);
@@ -63,6 +65,7 @@ forward_fail_reply(struct client *d, struct replyq_segment *slot, const struct c
         d->line_failed = true; /* a multiget reports the error once, at its end */
         replyq_fill(&d->out, slot, NULL, 0);
     } else {
+        c = sent_keys_command(d, c, &room);
         deferred_reply(d, &(struct deferred_target){ .slot = slot }, c, &r);
     }
 }

@@ -57,6 +57,7 @@ void forward_fail(struct request *r, enum reply_code why);
 /* Handle a reply frame, or a chunk of a large reply. Return false on a protocol error. */
 bool forward_on_replies(struct link *l, const struct peer_frame *f, struct slice body);
 bool forward_on_gateway_replies(struct link *l, const struct peer_frame *f, struct slice body);
+bool forward_on_prefixed_replies(struct link *l, const struct peer_frame *f, struct slice body);
 bool forward_on_chunk(struct link *l, const struct peer_frame *f, struct slice body);
 /* Handles requests past their deadline. */
 void forward_expire(struct link *l, usec_t now);

@@ -10,6 +10,7 @@
 #include "node/forward/forward_retry.h"
 #include "node/forward/near_track.h"
 #include "node/forward/outcomes.h"
+#include "node/forward/sent_keys.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
 #include "store/store_replication.h"
@@ -254,7 +255,8 @@ request_find(const struct link *l, uint64_t id)
 
 /* Inlined, so that a node pays nothing for what only a gateway does. */
 static inline __attribute__((always_inline)) bool
-replies_take(struct link *l, const struct peer_frame *f, struct slice body, const bool is_gateway)
+replies_take(struct link *l, const struct peer_frame *f, struct slice body, const bool is_gateway,
+             const bool has_prefix)
 {
     struct request *r = request_find(l, f->id);
     unsigned answered = 0;
@@ -270,7 +272,7 @@ replies_take(struct link *l, const struct peer_frame *f, struct slice body, cons
     if (__builtin_expect(r->item != NULL, 0)) { /* a refusal comes before the value's end */
         bulkq_cancel(&l->bulk, l->peers->worker->ctx, r->id);
     }
-    struct outcomes_cursor commands = outcomes_begin(r);
+    struct outcomes_cursor commands = outcomes_begin(r), keys = commands;
 
     for (unsigned i = f->first; i < (unsigned)f->first + f->count; i++) {
         struct peer_entry e;
@@ -292,6 +294,9 @@ replies_take(struct link *l, const struct peer_frame *f, struct slice body, cons
         if (is_gateway && r->slot[i] && e.kind != PEER_NOT_OWNER && e.kind != PEER_EXPIRED) {
             outcomes_note(&commands, r, i, &e, bytes);
         }
+        if (has_prefix && r->slot[i] && e.kind != PEER_NOT_OWNER) {
+            bytes = sent_keys_restore(&keys, r, i, bytes);
+        }
         if (r->slot[i] || r->kind == REQUEST_FLUSH) {
             joiners_take(r, i, &e, bytes);
             answered += answer_take(r, i, &e, bytes);
@@ -304,14 +309,21 @@ replies_take(struct link *l, const struct peer_frame *f, struct slice body, cons
 bool
 forward_on_replies(struct link *l, const struct peer_frame *f, struct slice body)
 {
-    return replies_take(l, f, body, false);
+    return replies_take(l, f, body, false, false);
 }
 
 bool
 forward_on_gateway_replies(struct link *l, const struct peer_frame *f, struct slice body)
 {
     (void)near_track_is_on(l->peers);
-    return replies_take(l, f, body, true);
+    return replies_take(l, f, body, true, false);
+}
+
+bool
+forward_on_prefixed_replies(struct link *l, const struct peer_frame *f, struct slice body)
+{
+    (void)near_track_is_on(l->peers);
+    return replies_take(l, f, body, true, true);
 }
 
 /* Delivers a chunk of the reply to the i-th command. */

@@ -133,8 +133,9 @@ on_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t n
     return handler[f->type] != NULL && handler[f->type](l, f, body, now);
 }
 
-static bool
-on_gateway_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+static inline __attribute__((always_inline)) bool
+gateway_frame_take(struct link *l, const struct peer_frame *f, struct slice body, usec_t now,
+                   const bool has_prefix)
 {
     if (f->type != PEER_ANSWERS) {
         return on_frame(l, f, body, now);
@@ -143,7 +144,19 @@ on_gateway_frame(struct link *l, const struct peer_frame *f, struct slice body, 
     if (__builtin_expect(f->ring != l->peers->worker->view->ring_digest, 0)) {
         ring_differs(l, f, now);
     }
-    return forward_on_gateway_replies(l, f, body);
+    return (has_prefix ? forward_on_prefixed_replies : forward_on_gateway_replies)(l, f, body);
+}
+
+static bool
+on_gateway_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    return gateway_frame_take(l, f, body, now, false);
+}
+
+static bool
+on_prefixed_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    return gateway_frame_take(l, f, body, now, true);
 }
 
 static bool
@@ -220,3 +233,4 @@ on_peers_tick(struct peers *p, usec_t now)
 
 const struct link_ops link_handlers = { SHARED_HANDLERS, .frame = on_frame };
 const struct link_ops link_handlers_of_gateway = { SHARED_HANDLERS, .frame = on_gateway_frame };
+const struct link_ops link_handlers_with_prefix = { SHARED_HANDLERS, .frame = on_prefixed_frame };

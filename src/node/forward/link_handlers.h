@@ -6,4 +6,4 @@
 #pragma once
 #include "node/peer/peers.h"
 
-extern const struct link_ops link_handlers, link_handlers_of_gateway;
+extern const struct link_ops link_handlers, link_handlers_of_gateway, link_handlers_with_prefix;

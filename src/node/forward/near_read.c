@@ -4,6 +4,7 @@
 #include "node/core/pool_counts.h"
 #include "node/forward/near_copy.h"
 #include "node/forward/near_wait.h"
+#include "node/forward/sent_keys.h"
 
 #define WAIT_MAX       (250 * USEC_PER_MSEC) /* for the read of another client */
 #define RENEW_AGE_MIN  (100 * USEC_PER_MSEC)
@@ -73,21 +74,21 @@ reply_of(const struct read *k)
 
 /* These two return false, without a reply, if the value is gone or finds no room. */
 static bool
-answer_in_buffer(const struct read *k, const struct reply *r)
+answer_in_buffer(const struct read *k, const struct command *c, const struct reply *r)
 {
     struct worker *w = k->client->worker;
-    size_t at = w->tx_used + reply_writer_head(k->c, r, w->tx + w->tx_used);
+    size_t at = w->tx_used + reply_writer_head(c, r, w->tx + w->tx_used);
 
     if (!kept_values_peek(w->ctx, &k->value, w->tx + at)) {
         return false;
     }
     at += r->value_len;
-    w->tx_used = at + reply_writer_tail(k->c, r, w->tx + at);
+    w->tx_used = at + reply_writer_tail(c, r, w->tx + at);
     return true;
 }
 
 static bool
-answer_in_block(const struct read *k, const struct reply *r)
+answer_in_block(const struct read *k, const struct command *c, const struct reply *r)
 {
     struct client *d = k->client;
     struct worker *w = d->worker;
@@ -97,7 +98,7 @@ answer_in_block(const struct read *k, const struct reply *r)
         return false;
     }
     char *room = conditional_read_room(d, slot, r->value_len), *text = w->tx + w->tx_used;
-    size_t head = reply_writer_head(k->c, r, text), tail = reply_writer_tail(k->c, r, text + head);
+    size_t head = reply_writer_head(c, r, text), tail = reply_writer_tail(c, r, text + head);
 
     if (!room || !kept_values_peek(w->ctx, &k->value, room) ||
         !replyq_fill_standby(&d->out, &w->replyq, slot, slice_of(text, head),
@@ -133,19 +134,22 @@ static bool
 answer(const struct read *k)
 {
     const struct worker *w = k->client->worker;
+    struct command room;
+    const struct command *c = sent_keys_command(k->client, k->c, &room);
     struct reply r = reply_of(k);
+    bool is_long = has_long_value(k);
 
-    if (has_long_value(k)) {
+    if (is_long) {
         bool fits = r.value_len <= w->owes_max &&
                     w->tx_used + PROTO_HEAD_MAX + r.value_len + PROTO_TAIL_MAX <= WORKER_TX_BYTES;
 
-        if (!(fits ? answer_in_buffer(k, &r) : answer_in_block(k, &r))) {
+        if (!(fits ? answer_in_buffer(k, c, &r) : answer_in_block(k, c, &r))) {
             return false;
         }
     }
     answer_count(k, &r); /* first, because a client that fails frees the key */
-    if (!has_long_value(k)) {
-        client_reply(k->client, k->c, &r);
+    if (!is_long) {
+        client_reply(k->client, c, &r);
     }
     return true;
 }

@@ -5,6 +5,7 @@
 #include "node/forward/forward.h"
 #include "node/forward/near_track.h"
 #include "node/forward/outcomes.h"
+#include "node/forward/sent_keys.h"
 #include "store/store.h"
 
 #include <assert.h>
@@ -12,6 +13,7 @@
 void
 remote_fail(struct client *d, const struct command *c, enum reply_code why)
 {
+    struct command room;
     struct reply r;
 
     forward_error_reply(d->worker, c, why, &r);
@@ -25,7 +27,7 @@ remote_fail(struct client *d, const struct command *c, enum reply_code why)
         d->line_failed = true;
         return;
     }
-    client_reply(d, c, &r);
+    client_reply(d, sent_keys_command(d, c, &room), &r);
 }
 
 void

@@ -18,6 +18,7 @@
 #include "node/forward/remote.h"
 #include "node/session/batch.h"
 #include "node/session/login.h"
+#include "node/session/prefixed_batch.h"
 #include "node/session/redis_session.h"
 #include "node/session/request_limit.h"
 #include "node/session/rights.h"
@@ -381,6 +382,23 @@ dispatch_relogin(struct client *d)
     }
 }
 
+/* Applies the limits on requests, and key_prefix. Returns the commands that stay in the batch. */
+static __attribute__((noinline)) unsigned
+batch_edit(struct client *d, unsigned n, unsigned done)
+{
+    const struct worker *w = d->worker;
+    unsigned allowed = w->limits_requests ? request_limit_admit(d, n, done) : n;
+    unsigned kept = w->key_prefix.len > 0 ? prefixed_batch_admit(d, allowed) : allowed;
+
+    if (kept < n) {
+        batch_put_back(d, kept);
+        if (allowed == 0) {
+            request_limit_refuse(d);
+        }
+    }
+    return kept;
+}
+
 /* Parses and executes one batch, and adds its requests to *done.  Returns why parsing stopped. */
 static inline enum batch_end
 batch_run(struct client *d, unsigned *done)
@@ -396,13 +414,9 @@ batch_run(struct client *d, unsigned *done)
     if (n == 0 && end == BATCH_LOGIN) {
         return end;
     }
-    if (__builtin_expect(w->limits_requests, 0) && (most = request_limit_admit(d, n, *done)) < n) {
+    if (__builtin_expect(w->edits_batches, 0) && (most = batch_edit(d, n, *done)) < n) {
         n = most;
         end = BATCH_GO;
-        batch_put_back(d, n);
-        if (n == 0) {
-            request_limit_refuse(d);
-        }
     }
     if (__builtin_expect(d->tenant != NULL, 0)) {
         bool is_cut = false;

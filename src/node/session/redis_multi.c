@@ -15,8 +15,10 @@
  * Tested in t/unit/node/session/redis_multi.c and t/fuzz/redis.c.
  */
 #include "node/core/route.h"
+#include "node/session/prefixed_batch.h"
 #include "node/session/redis_session.h"
 #include "node/session/rights.h"
+#include "proto/key_namespace.h"
 #include "proto/resp_transaction.h"
 
 static void
@@ -78,7 +80,10 @@ static bool
 replicas_take(const struct worker *w, const struct command *c)
 {
     uint16_t replica[VIEW_REPLICAS_MAX];
-    unsigned count = w->view ? view_replicas(w->view, c->key, store_hash(c->key), replica) : 0;
+    char room[KEY_MAX];
+    struct slice key =
+        w->key_prefix.len > 0 ? key_namespace_add(w->key_prefix, c->key, room) : c->key;
+    unsigned count = w->view ? view_replicas(w->view, key, store_hash(key), replica) : 0;
 
     for (unsigned i = 0; i < count; i++) {
         if (w->view->node[replica[i]].state < MEMBER_DEAD &&
@@ -221,6 +226,15 @@ command_end(struct client *d, enum resp_result what, const struct command *c,
     m->has_failed = false;
 }
 
+static bool
+key_is_denied(struct client *d, struct command *c)
+{
+    if (d->worker->key_prefix.len > 0) {
+        prefixed_batch_set_key(d->worker, c);
+    }
+    return rights_check_key(d, c) != RPL_OK;
+}
+
 enum resp_result
 redis_multi_read(struct client *d, const struct resp_env *env, size_t *ret_room)
 {
@@ -247,8 +261,7 @@ redis_multi_read(struct client *d, const struct resp_env *env, size_t *ret_room)
         command_fail(d, p->in_keys ? (enum resp_refusal)c->opaque : RESP_SYNTAX);
     } else if (p->is_refused || p->skip > 0) { /* skipped bytes cannot stay in the input */
         command_fail(d, p->is_refused ? (enum resp_refusal)p->refusal : RESP_SYNTAX);
-    } else if (what == RESP_CMD && env->allows && route_has_key(c) &&
-               rights_check_key(d, c) != RPL_OK) {
+    } else if (what == RESP_CMD && env->allows && route_has_key(c) && key_is_denied(d, c)) {
         command_fail(d, RESP_DENIED);
     } else if (m->bytes > RESP_MULTI_BYTES + env->word_max && is_blank) {
         queue_abort(d);

@@ -7,6 +7,7 @@
 #include "node/peer/peers.h"
 #include "node/session/login.h"
 #include "node/session/rights.h"
+#include "proto/key_namespace.h"
 #include "proto/resp_transaction.h"
 
 #include <assert.h>
@@ -256,11 +257,24 @@ multi_add(struct client *d, struct resp_env *env, unsigned n, bool *ret_parses)
 }
 
 static bool
-item_fits(const void *node, size_t key_len, size_t value_len)
+item_fits(const void *worker, size_t key_len, size_t value_len)
 {
-    struct store_spec spec = { .key.len = key_len, .value_len = (uint32_t)value_len };
+    const struct worker *w = worker;
+    size_t len = w->key_prefix.len + key_len;
+    struct store_spec spec = { .key.len = len < KEY_MAX ? len : KEY_MAX,
+                               .value_len = (uint32_t)value_len };
 
-    return node_item_fits(node, &spec);
+    return node_item_fits(w->node, &spec);
+}
+
+static bool
+prefixed_key_is_allowed(void *client, enum redis_verb verb, struct slice key)
+{
+    const struct client *d = client;
+    char room[KEY_MAX];
+
+    key = key.len > 0 ? key_namespace_add(d->worker->key_prefix, key, room) : key;
+    return rights_allow_redis_key(client, verb, key);
 }
 
 unsigned
@@ -284,12 +298,12 @@ redis_session_batch(struct client *d, unsigned most, bool *ret_more)
             .room = n == 0 ? r->room.ptr : NULL, /* its content must last until the batch has run */
             .room_size = n == 0 ? r->room.cap : 0,
             .fits = item_fits,
-            .arg = w->node,
+            .arg = w,
         };
         bool parses = true;
 
         if (__builtin_expect(d->tenant != NULL, 0) && tenant_follow(d->tenant)) {
-            env.allows = rights_allow_redis_key;
+            env.allows = w->key_prefix.len > 0 ? prefixed_key_is_allowed : rights_allow_redis_key;
             env.client = d;
         }
         if (__builtin_expect(r->multi.state != REDIS_MULTI_OFF, 0)) {

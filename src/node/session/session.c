@@ -217,6 +217,7 @@ session_free(struct session *s)
     }
     dispatch_release(&s->client_state);
     peer_server_free(s->client_state.worker, s->client_state.serve);
+    free(s->client_state.sent_keys);
     redis_session_free(s->client_state.redis);
     free(s->client_state.tenant);
     session_account(s);

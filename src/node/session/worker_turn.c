@@ -29,7 +29,9 @@ worker_adopt(struct worker *w)
         return;
     }
     if (!w->peers) {
-        w->peers = peers_new(w, v->is_gateway ? &link_handlers_of_gateway : &link_handlers,
+        const struct link_ops *ops = v->is_gateway ? &link_handlers_of_gateway : &link_handlers;
+
+        w->peers = peers_new(w, w->key_prefix.len > 0 ? &link_handlers_with_prefix : ops,
                              worker_seed(w, v));
         if (!w->peers) {
             metric_add(&w->metrics, M_MALLOC_FAILS, 1);

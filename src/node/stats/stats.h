@@ -47,6 +47,8 @@ const char *stats_seconds_since(struct stats_sink *s, usec_t then);
 
 /* True if the client may see the key or the arguments of a slow command.  word may be NULL. */
 bool stats_shows_slow(const struct stats_sink *s, const char *word, struct slice key);
+/* Returns the key of a slow command without a gateway's key_prefix. */
+struct slice stats_slow_key(const struct stats_sink *s, struct slice key);
 
 /* Gets the node's metrics; counters count from the last "stats reset". */
 void stats_counts(struct node *n, struct metrics_sum *ret);

@@ -79,7 +79,7 @@ slow_emit(struct stats_sink *s)
         if (!stats_shows_slow(s, slow->command, slice_of(slow->key, len))) {
             continue;
         }
-        key[uri_encode(slice_of(slow->key, len), key)] = '\0';
+        key[uri_encode(stats_slow_key(s, slice_of(slow->key, len)), key)] = '\0';
         stats_set_prefix(s, "slow_%u", rank++);
 #define STATS_ROWS ROWS_OF_APP_SLOW
 #include "node/stats/stats_rows.def"

@@ -8,6 +8,7 @@
 #include "node/stats/hotkeys.h"
 #include "node/stats/slow_commands.h"
 #include "node/stats/stats.h"
+#include "proto/key_namespace.h"
 
 void
 stats_hotkeys_emit(struct stats_sink *s)
@@ -44,6 +45,14 @@ stats_clients_emit(struct stats_sink *s)
     }
 }
 
+struct slice
+stats_slow_key(const struct stats_sink *s, struct slice key)
+{
+    struct slice rest = key_namespace_strip(s->worker->key_prefix, key);
+
+    return rest.len > 0 ? rest : key; /* arguments are as the client has sent them */
+}
+
 bool
 stats_shows_slow(const struct stats_sink *s, const char *word, struct slice key)
 {
@@ -65,7 +74,7 @@ slow_emit(struct stats_sink *s, const struct slow_commands_note *note)
     char key[URI_TEXT_MAX(KEY_MAX) + 1];
     char primary[CLUSTER_NAME_MAX] = "";
 
-    key[uri_encode(slice_of(note->key, note->key_len), key)] = '\0';
+    key[uri_encode(stats_slow_key(s, slice_of(note->key, note->key_len)), key)] = '\0';
     if (note->node != 0) {
         view_name(s->worker->view, note->node, primary);
     }

@@ -121,7 +121,8 @@ wait_reply(const struct stats_member *m)
         text.value = slice_of(r->why.text, strlen(r->why.text));
     } else {
         err_t e = stat_lists_join(slice_of(m->commands.ptr, m->commands.len), &text.value,
-                                  shows_keys ? STAT_LISTS_HIDE_KEYS : STAT_LISTS_HIDE_ALL, &rows);
+                                  shows_keys ? STAT_LISTS_HIDE_KEYS : STAT_LISTS_HIDE_ALL,
+                                  m->worker->key_prefix, &rows);
 
         text.head = e == ERR_NOMEM ? SLICE("CLIENT_ERROR ") : slice_of(rows.ptr, rows.len);
         text.value = e == ERR_NOMEM ? SLICE("out of memory") : text.value;

@@ -1,5 +1,6 @@
 #include "node/stats/watch.h"
 #include "base/spin.h"
+#include "encoding/namespace_text.h"
 #include "encoding/tokenize.h"
 #include "encoding/uri.h"
 #include "node/core/tenant.h"
@@ -38,6 +39,7 @@ struct watches {
     struct store    *store;
     size_t           buffer;
     bool             hides_keys;
+    struct slice     key_prefix;
     unsigned         count, logs; /* logs: those of count that are not clients */
     struct watcher  *watcher[WATCH_MAX + 1];
     _Atomic unsigned streams, shown_count; /* readable without the lock */
@@ -84,6 +86,12 @@ watches_new(struct store *store, size_t buffer, bool hides_keys)
         all->hides_keys = hides_keys;
     }
     return all;
+}
+
+void
+watches_set_key_prefix(struct watches *all, struct slice prefix)
+{
+    all->key_prefix = prefix;
 }
 
 void
@@ -270,14 +278,17 @@ skipped_report_locked(struct watcher *w)
 
 /* Returns false if the line does not fit.  The caller holds the lock. */
 static bool
-watcher_put(struct watcher *w, const char *line, size_t n)
+watcher_put(struct watcher *w, const struct slice part[2])
 {
-    if (ring_room(w) < n + (w->skipped > 0 ? SKIPPED_ROOM : 0)) {
+    if (ring_room(w) < part[0].len + part[1].len + (w->skipped > 0 ? SKIPPED_ROOM : 0)) {
         w->skipped++;
         return false;
     }
     skipped_report_locked(w);
-    ring_put(w, line, n);
+    ring_put(w, part[0].ptr, part[0].len);
+    if (part[1].len > 0) {
+        ring_put(w, part[1].ptr, part[1].len);
+    }
     if (atomic_load_explicit(&w->hungry, memory_order_seq_cst)) {
         atomic_store_explicit(&w->hungry, false, memory_order_relaxed);
         atomic_store_explicit(&w->fed, true, memory_order_relaxed);
@@ -372,8 +383,12 @@ static void
 line_put(const struct watch_from *f, unsigned stream, uint64_t workers, const char *line, size_t n)
 {
     struct watches *all = f->all;
+    struct slice prefix = stream == WATCH_RAWCMDS ? SLICE("") : all->key_prefix, part[2];
     int64_t sent = 0, skipped = 0;
 
+    if (!namespace_text_split(prefix, slice_of(line, n), part)) {
+        return;
+    }
     if (!lock_soon(&all->lock)) {
         metric_add(f->metrics, M_LOG_DROPPED, 1);
         return;
@@ -381,7 +396,7 @@ line_put(const struct watch_from *f, unsigned stream, uint64_t workers, const ch
     for (unsigned i = 0; i < all->count; i++) {
         if ((all->watcher[i]->streams & stream) && (workers >> all->watcher[i]->worker & 1) &&
             watcher_may_see_locked(all->watcher[i], stream, slice_of(line, n))) {
-            bool put = watcher_put(all->watcher[i], line, n);
+            bool put = watcher_put(all->watcher[i], part);
 
             sent += put;
             skipped += !put;

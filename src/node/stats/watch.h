@@ -58,6 +58,9 @@ bool watch_word(struct slice word, unsigned *ret_streams);
 /* buffer: bytes per watcher.  hides_keys: no line shows a key.  Stores the store pointer, to
  * subscribe to its events.  Returns NULL if out of memory.  The caller owns the result. */
 struct watches *watches_new(struct store *store, size_t buffer, bool hides_keys);
+/* Shows only the keys with a gateway's key_prefix, and without it. Call before the first line.
+ * Stores the pointer. */
+void watches_set_key_prefix(struct watches *all, struct slice prefix);
 /* All watchers must have been freed.  NULL is allowed. */
 void watches_free(struct watches *all);
 /* The union of what is watched. */

@@ -24,7 +24,7 @@ expect(struct admin_events *e, const char *line, const char *want)
 {
     struct buf out = { 0 };
 
-    cr_assert(admin_events_line(e, slice_of(line, strlen(line)), &out));
+    cr_assert(admin_events_line(e, slice_of(line, strlen(line)), true, &out));
     cr_expect(slice_is(slice_of(out.ptr, out.len), want), "%s: %.*s", line, (int)out.len, out.ptr);
     buf_free(&out);
 }
