@@ -12,6 +12,7 @@
 #include "node/command/key_walk.h"
 #include "node/command/walk_step.h"
 #include "node/core/tenant.h"
+#include "proto/key_namespace.h"
 #include "proto/resp.h"
 #include "store/store_replication.h"
 #include "types/key_scope.h"
@@ -97,7 +98,13 @@ walk_begin_as(struct exec_ctx *x, const struct tenant *tenant, const struct key_
     if (!scope) {
         return RPL_WALK_TOO_LARGE;
     }
-    tenant_scope(tenant, prefix, scope);
+    if (tenant) {
+        tenant_scope(tenant, prefix, scope);
+    } else { /* the flush of a gateway with key_prefix */
+        scope->count = 1;
+        scope->entry[0] = key_scope_entry(prefix, true);
+        scope->id = key_scope_digest(scope->entry[0]);
+    }
     enum reply_code code =
         scope->count > 0
             ? walk_begin(x, asked)
@@ -108,8 +115,10 @@ walk_begin_as(struct exec_ctx *x, const struct tenant *tenant, const struct key_
         bool is_plain = !walk->is_flush && scope->count == 1 &&
                         scope->entry[0] == key_scope_entry(prefix, true);
 
-        walk->rights = tenant->table;
-        walk->tenant = (uint16_t)(store_hash(tenant->limit[0].as->name) % UINT16_MAX + 1);
+        if (tenant) {
+            walk->rights = tenant->table;
+            walk->tenant = (uint16_t)(store_hash(tenant->limit[0].as->name) % UINT16_MAX + 1);
+        }
         if (!is_plain && walk->kind == KEY_WALK_DRY_RUN) {
             count_by_listing(walk);
         } else if (!is_plain) {
@@ -137,9 +146,11 @@ exec_flush_pools(struct exec_ctx *x, const struct command *c, struct reply *r)
                              .opcode = c->opcode,
                              .opaque = c->opaque,
                              .delay = due > now ? due - now : 0 };
+    const struct tenant *tenant = tenant_follow(x->client->tenant);
 
+    (void)key_walk_add_prefix(&walk, w->key_prefix);
     /* It is not counted in cmd_flush, because that makes the backups of all tenants fail. */
-    r->code = c->error == RPL_BAD_EXPTIME ? c->error : walk_begin_as(x, x->client->tenant, &walk);
+    r->code = c->error == RPL_BAD_EXPTIME ? c->error : walk_begin_as(x, tenant, &walk);
 }
 
 /* Parses "CURSOR COUNT [PATTERN [b]]". */
@@ -176,6 +187,7 @@ exec_scan_keys(struct exec_ctx *x, const struct command *c, struct reply *r)
         is_valid = scan_parse(c->args, &walk);
         walk.wanted = walk.wanted < PAGE_KEYS_MAX ? walk.wanted : PAGE_KEYS_MAX;
     }
+    is_valid = is_valid && key_walk_add_prefix(&walk, x->worker->key_prefix);
     r->code = is_valid ? walk_begin(x, &walk) : RPL_SCAN_USAGE;
 }
 
@@ -206,6 +218,10 @@ exec_delete_prefix(struct exec_ctx *x, const struct command *c, struct reply *r)
         !(walk.skips_count && walk.kind == KEY_WALK_DRY_RUN)) {
         const struct tenant *tenant = tenant_follow(x->client->tenant);
 
+        if (!key_walk_add_prefix(&walk, x->worker->key_prefix)) {
+            r->code = RPL_PREFIX_LONG;
+            return;
+        }
         r->code = tenant ? walk_begin_as(x, tenant, &walk) : walk_begin(x, &walk);
     }
 }
@@ -228,7 +244,9 @@ exec_explain(struct exec_ctx *x, const struct command *c, struct reply *r)
     }
     if (key.len > 0 && key.len <= EXPLAIN_KEY_MAX && token_next(&rest).len == 0 &&
         text_take(&walk, key.len > KEY_MAX ? resp_shorten_key(key, room) : key, false, KEY_MAX)) {
-        key = slice_of(walk.text, walk.text_len);
+        key = key_namespace_add_listed(x->worker->key_prefix, slice_of(walk.text, walk.text_len),
+                                       walk.text);
+        walk.text_len = (uint16_t)key.len;
         r->code = tenant_reads(tenant_follow(x->client->tenant), key)
                       ? walk_begin(x, &walk)
                       : refusal_count(x->client, "explain", key);
