@@ -4,7 +4,7 @@
 #include "node/core/tenant.h"
 
 static enum reply_code
-reason_of(const struct tenant *t, struct slice key)
+reason_of(const struct tenant *t, struct slice key_prefix, struct slice key)
 {
     if (t->state != TENANT_NAMED) {
         return t->state == TENANT_EARLY ? RPL_TENANT_EARLY : RPL_TENANT_UNNAMED;
@@ -12,7 +12,10 @@ reason_of(const struct tenant *t, struct slice key)
     if (key.len == 0) {
         return RPL_DENIED_COMMAND;
     }
-    return tenant_reads(t, key) ? RPL_DENIED_WRITE : RPL_DENIED_KEY;
+    if (tenant_reads(t, key)) {
+        return RPL_DENIED_WRITE;
+    }
+    return key_prefix.len > 0 && !tenant_reads(t, key_prefix) ? RPL_DENIED_PREFIX : RPL_DENIED_KEY;
 }
 
 static uint8_t
@@ -30,7 +33,7 @@ refusal_count(const struct client *d, const char *command, struct slice key)
     const struct tenant *t = d->tenant;
     struct worker *w = d->worker;
     struct refusal_note *note = &w->login_state->refusal;
-    enum reply_code why = reason_of(t, key);
+    enum reply_code why = reason_of(t, w->key_prefix, key);
     const char *pool = NULL;
 
     metric_add(&w->metrics, M_TENANT_REFUSALS, 1);

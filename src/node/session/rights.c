@@ -3,6 +3,7 @@
 #include "node/auth/refusal.h"
 #include "node/core/route.h"
 #include "node/core/tenant.h"
+#include "proto/key_namespace.h"
 #include "proto/meta.h"
 
 #define META_WRITES (META_BIT('T') | META_BIT('N') | META_BIT('R') | META_BIT('E'))
@@ -116,16 +117,18 @@ line_skip(struct slice in)
 /* Checks the later keys of a text multiget, so that it is refused as a whole. A refused key
  * replaces c->key. */
 static bool
-line_admit(struct tenant *t, struct command *c, const struct worker_mark *mark)
+line_admit(struct tenant *t, struct slice prefix, struct command *c, const struct worker_mark *mark)
 {
-    const char *from = c->key.ptr + c->key.len;
+    const char *from = prefix.len > 0 ? c->args.ptr + c->args.len : c->key.ptr + c->key.len;
     struct slice rest = slice_of(from, (size_t)(line_skip(mark->in).ptr - 1 - from));
     enum pool_right needed = right_needed(c);
+    char room[KEY_MAX];
 
     rest.len -= rest.ptr[rest.len - 1] == '\r';
     for (struct slice key; (key = token_key(&rest)).len > 0;) {
+        key = prefix.len > 0 ? key_namespace_add(prefix, key, room) : key;
         if (tenant_right_to_key(t, key) < needed) {
-            c->key = key;
+            c->key = prefix.len > 0 ? slice_of(memcpy(c->key_room, room, key.len), key.len) : key;
             return false;
         }
     }
@@ -145,7 +148,8 @@ command_admit(struct client *d, struct command *c, struct worker_mark *mark)
         return true;
     }
     return op_has(c->op, CMD_TENANT) && key_admit(d, c, &mark->target) &&
-           (!has_more_keys(c) || t->state != TENANT_NAMED || line_admit(t, c, mark));
+           (!has_more_keys(c) || t->state != TENANT_NAMED ||
+            line_admit(t, d->worker->key_prefix, c, mark));
 }
 
 static enum reply_code
