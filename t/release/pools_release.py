@@ -15,7 +15,8 @@ import tenants  # noqa: E402
 from changes import roll, sync  # noqa: E402
 from cluster import Cluster, Node, poll  # noqa: E402
 from explaining import explain  # noqa: E402
-from machines import Load, Verifier, read, records, store  # noqa: E402
+from machines import Load, Verifier, read, records, store, write  # noqa: E402
+from resp import PORT  # noqa: E402
 from server import PROGRAM, program_exists  # noqa: E402
 from tenants import User  # noqa: E402
 
@@ -139,7 +140,21 @@ def upgrade_keeps_keys_shares_and_rights():
             upgrade_under_load(c, [old, new])
 
 
+def key_prefix_needs_nothing_of_the_nodes():
+    values = {b"k": b"1", b"k" * 250: b"2"}
+    for program in OLD.values():
+        with Cluster(2, "-t", "1", program=program) as c, \
+                c.gateway("--key-prefix=a:") as a, c.gateway("--key-prefix=b:", PORT) as b:
+            for gateway in a, b:
+                assert poll(lambda g=gateway: len(write(g, records(b"ready", 30))) == 30)
+                store(gateway, values)
+            tap.is_(User(b).redis(b"MULTI", b"INCR n", b"INCR n", b"EXEC")[3],
+                    b"*2\r\n:1\r\n:2\r\n", "a transaction")
+            tap.is_((a.once(b"flush_all\r\n"), read(a, values), read(b, values)),
+                    (b"OK\r\n", dict.fromkeys(values), values), "a flush of one prefix")
+
+
 if __name__ == "__main__":
     program_exists()
     tap.run([file_keeps_its_meaning, saved_pools_stay_in_force,
-             upgrade_keeps_keys_shares_and_rights])
+             upgrade_keeps_keys_shares_and_rights, key_prefix_needs_nothing_of_the_nodes])
