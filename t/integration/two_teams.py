@@ -1,11 +1,13 @@
 #!/usr/bin/python3
-"""Runs the Django and Rails settings of doc/pools.md on one cluster. Neither harms the other."""
+"""Runs the recipe of doc/pools.md with Django and Rails, and with two MediaWikis."""
 
+import contextlib
 import os
 import pathlib
 import re
 import subprocess
 import sys
+import tempfile
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -14,13 +16,14 @@ import frameworks  # noqa: E402
 import pages  # noqa: E402
 import tap  # noqa: E402
 import tenants  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from machines import records, write  # noqa: E402
+from cluster import Cluster, option  # noqa: E402
+from machines import read, records, write  # noqa: E402
 from server import wait_until  # noqa: E402
 
 PAGE = pathlib.Path(pages.TOP, "doc", "pools.md").read_text()
 SECTION = PAGE.partition("## Two teams on one cluster")[2].partition("\n## ")[0]
 BLOCK = dict(re.findall(r"^```(\w+)\n(.*?)^```$", SECTION, re.M | re.S))
+USED = {f.heading: f for f in frameworks.FRAMEWORKS if not f.variant}
 DJANGO = """%s
 from django.conf import settings
 settings.configure(CACHES=CACHES)
@@ -58,31 +61,87 @@ def django(gateway, code=""):
 
 def rails(gateway, code="", options=""):
     """Runs code in the blog."""
-    return run(gateway, "ruby", "-e", RAILS % (BLOCK["ruby"].replace(" }", options + " }"), code))
+    return run(gateway, "ruby", "-e", RAILS % (BLOCK["ruby"].strip() + options, code))
+
+
+def options_of(team):
+    """Returns the recipe's settings for a gateway."""
+    lines = BLOCK["ini"].replace("shop", team).splitlines()
+    return [option(*line.split(" = ")) for line in lines]
+
+
+@contextlib.contextmanager
+def teams():
+    """Yields the files, the cluster, and the gateways of the shop and of the blog."""
+    with tenants.files(BLOCK["text"]) as f:
+        f.users.write_text("shop:pw\nblog:pw\n")
+        with Cluster(3, **f.settings) as c, c.gateway(*options_of("shop")) as shop, \
+                c.gateway(*options_of("blog")) as blog:
+            assert all(wait_until(lambda g=g: frameworks.stores(g)) for g in (shop, blog))
+            yield f, c, shop, blog
+
+
+def recipe_names_the_file_of_the_unit():
+    """The unit magpied-gateway reads no other."""
+    unit = pathlib.Path(pages.TOP, "systemd", "magpied.service.in").read_text()
+    path = re.search(r"^@GATEWAY@ExecStart=.* --config=(\S+)", unit, re.M)[1]
+    tap.ok("`%s`" % path in SECTION, path)
 
 
 def clearing_harms_no_neighbour():
     """Through gateways that are tenants, and with a login."""
-    login = ", " + re.search(r"add `(username.*?)`", SECTION)[1]
-    tenant = "--" + BLOCK["ini"].replace(" ", "").strip()
-    with tenants.files(BLOCK["text"]) as f:
-        f.users.write_text("shop:pw\nblog:pw\n")
-        with Cluster(3, **f.settings) as c, c.gateway(tenant) as shop, \
-                c.gateway(tenant.replace("shop", "blog")) as blog, c.gateway(f.options[1]) as both:
-            guest = tenants.User(both, "blog")
-            for user, name in (shop, b"shop:"), (blog, b"blog:"), (guest, b"blog:"):
-                assert wait_until(lambda u=user, n=name: len(write(u, records(n, 50))) == 50)
-            tap.is_((django(shop, FILL_DJANGO), rails(blog, FILL_RAILS)), ("30", "30"), "writes")
-            tap.is_((django(shop, "cache.clear()"), rails(blog)), ("0", "30"), "cache.clear()")
-            django(shop, FILL_DJANGO)
-            tap.is_((rails(blog, "cache.clear"), django(shop)), ("0", "30"), "Rails.cache.clear")
-            tap.is_((rails(both, FILL_RAILS, login), rails(both, "cache.clear", login),
-                     django(shop)), ("30", "0", "30"), "the same with a login")
-            tap.ok("access denied" in django(blog), "Django with a wrong prefix raises an error")
-            tap.is_(rails(shop, "p cache.read('1')"), re.compile(r".*DalliError.*\nnil\n0"),
-                    "Rails with a wrong prefix logs one, and misses")
+    login = ", " + re.search(r"add `({ namespace.*?)`", SECTION)[1]
+    with teams() as (f, c, shop, blog), c.gateway(f.options[1]) as both, \
+            c.gateway(options_of("shop")[0], options_of("blog")[1]) as wrong:
+        guest = tenants.User(both, "blog")
+        assert wait_until(lambda: len(write(guest, records(b"blog:", 50))) == 50)
+        assert wait_until(lambda: wrong.once(b"get k\r\n").startswith(tenants.DENIED))
+        tap.is_((django(shop, FILL_DJANGO), rails(blog, FILL_RAILS)), ("30", "30"), "writes")
+        keys = [key.replace("k", "1").encode() for key in re.findall(r"as `(\S+:k)`", SECTION)]
+        tap.is_([bool(value) for value in read(c.node(0), keys).values()], [True, True],
+                "the stored keys")
+        tap.is_((django(shop, "cache.clear()"), rails(blog)), ("0", "30"), "cache.clear()")
+        django(shop, FILL_DJANGO)
+        tap.is_((rails(blog, "cache.clear"), django(shop)), ("0", "30"), "Rails.cache.clear")
+        tap.is_((rails(both, FILL_RAILS, login), rails(blog), rails(both, "cache.clear", login),
+                 django(shop)), ("30", "30", "0", "30"), "the same with a login")
+        tap.is_(django(wrong), re.compile(r"(?s).*access denied.*key_prefix.*"),
+                "Django with a wrong prefix raises an error")
+        tap.is_(rails(wrong, "p cache.read('1')"), re.compile(r".*DalliError.*\nnil\n0"),
+                "Rails with a wrong prefix logs one, and misses")
+
+
+def wikis_with_one_database_name_share_a_cluster():
+    """Both have the settings of doc/clients.md and the default $wgDBname, so the same keys."""
+    keys = ["page%d" % n for n in range(12)] + ["x" * size for size in range(180, 260, 4)]
+
+    def swap(wiki, value):
+        """Stores the value under all keys, and returns the former values."""
+        return {wiki.ask(key, value) for key in keys}
+
+    with teams() as (_, c, *gateways), c.gateway() as plain, contextlib.ExitStack() as stack:
+        top = stack.enter_context(tempfile.TemporaryDirectory(prefix="magpie-t-"))
+        assert wait_until(lambda: frameworks.stores(plain))
+        shop, blog, first, second = wikis = [
+            stack.enter_context(contextlib.closing(
+                frameworks.start(top, USED["MediaWiki"], "11211", str(gateway.port))))
+            for gateway in (*gateways, plain, plain)]
+        for wiki in wikis:
+            wiki.pause()
+        tap.is_((swap(first, "first"), swap(second, "second")), ({"miss"}, {"first"}),
+                "without a prefix, one wiki reads the other's values")
+        tap.is_((swap(shop, "shop"), swap(blog, "blog")), ({"miss"}, {"miss"}), "here none does")
+        tap.is_((swap(shop, "shop"), swap(blog, "blog")), ({"shop"}, {"blog"}), "each has its own")
+        gateways[0].once(b"flush_all\r\n")
+        tap.is_((swap(shop, "shop"), swap(blog, "blog")), ({"miss"}, {"blog"}), "one is flushed")
+
+
+def has(*headings):
+    """True if these frameworks are installed."""
+    return all(frameworks.is_installed(USED[heading]) for heading in headings)
 
 
 if __name__ == "__main__":
-    used = [f for f in frameworks.FRAMEWORKS if f.heading in ("Django", "Rails") and not f.variant]
-    tap.run([clearing_harms_no_neighbour] if all(map(frameworks.is_installed, used)) else [])
+    tap.run([recipe_names_the_file_of_the_unit] +
+            [clearing_harms_no_neighbour] * has("Django", "Rails") +
+            [wikis_with_one_database_name_share_a_cluster] * has("MediaWiki"))
