@@ -66,6 +66,13 @@ seeds_suffice(const struct isolation *s, const struct view *v, bool needs_live)
                                                        UNRESOLVED_WEIGHT * s->unresolved;
 }
 
+/* Until the rings have merged, this node would be ready in the one that it has started. */
+static bool
+ends_isolation(const struct view *v, const struct view_node *n)
+{
+    return n->info.search == SEARCH_DONE && (n->serving || n->in_ring || !view_is_serving(v));
+}
+
 enum member_search
 isolation_next(const struct isolation *s, const struct view *v)
 {
@@ -81,8 +88,7 @@ isolation_next(const struct isolation *s, const struct view *v)
         if (i == v->self || n->state >= MEMBER_DEAD) {
             continue;
         }
-        /* Until the rings have merged, this node would be ready in the one that it has started. */
-        if (n->info.search == SEARCH_DONE && (n->serving || n->in_ring || !view_is_serving(v))) {
+        if (ends_isolation(v, n)) {
             return SEARCH_DONE;
         }
         all_suffice &= n->info.search == SEARCH_MAJORITY;
@@ -91,6 +97,36 @@ isolation_next(const struct isolation *s, const struct view *v)
         return SEARCH_MINORITY;
     }
     return all_suffice ? SEARCH_DONE : SEARCH_MAJORITY;
+}
+
+enum member_search
+isolation_next_of_first(const struct view *v, bool may_be_called)
+{
+    bool waits = may_be_called;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        const struct view_node *n = &v->node[i];
+
+        if (i != v->self && n->state < MEMBER_DEAD) {
+            if (ends_isolation(v, n)) {
+                return SEARCH_DONE;
+            }
+            waits |= n->info.search == SEARCH_DONE && n->info.phase == PHASE_UP;
+        }
+    }
+    return waits ? SEARCH_MAJORITY : SEARCH_DONE;
+}
+
+bool
+isolation_has_other_seed(const struct isolation *s, const struct view *v)
+{
+    for (size_t i = 0; i < s->seed_count; i++) {
+        if (addr_is_v4(&s->seed[i]) == addr_is_v4(&v->node[v->self].info.addr) &&
+            member_at(s, v, &s->seed[i], false) != v->self) {
+            return true;
+        }
+    }
+    return s->unresolved > 0;
 }
 
 /* True if this node is alone, or another member has the same seeds. */
@@ -140,7 +176,7 @@ isolation_find_stopped_seed(const struct isolation *s, const struct view *v)
     for (size_t i = 0; i < s->seed_count; i++) {
         uint16_t at = member_at(s, v, &s->seed[i], false);
 
-        if (at != VIEW_NO_NODE && v->node[at].state == MEMBER_LEFT &&
+        if (at != VIEW_NO_NODE && v->node[at].state >= MEMBER_DEAD &&
             (s->seed_count == 1 || cluster_member_seeds(&v->node[at].info) == CLUSTER_SEEDS_NONE)) {
             return &s->seed[i];
         }

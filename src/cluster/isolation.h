@@ -5,12 +5,16 @@
  * At the start of a whole cluster there is none. The isolation then ends once each of the nodes has
  * reached a majority of its seeds, or of the members of its last run. It counts itself among them.
  *
+ * A node that needs no other one cannot tell its first start from a restart. It stays isolated
+ * until it meets a member, or until former members have had the time to call it.
+ *
  * Tested in t/unit/cluster/isolation.c and t/scenarios/isolation.py.
  */
 #pragma once
 #include "cluster/view.h"
 
 #define ISOLATION_PEERS 16u
+#define ISOLATION_SEEDS 256u
 
 struct isolation_peer {
     struct addr addr;
@@ -19,7 +23,7 @@ struct isolation_peer {
 
 /* Starts zeroed. The caller keeps all but the answers current. */
 struct isolation {
-    struct addr seed[256];
+    struct addr seed[ISOLATION_SEEDS];
     size_t seed_count;
     unsigned unresolved;                           /* names and files with a failed lookup */
     struct isolation_peer former[ISOLATION_PEERS]; /* members of the last run, with this node */
@@ -32,9 +36,13 @@ struct isolation {
 void isolation_note(struct isolation *s, const struct addr *called, node_id id);
 /* Returns what this node has to announce next. */
 enum member_search isolation_next(const struct isolation *s, const struct view *v);
+/* The same for a node that needs no other one. may_be_called: it has only just started. */
+enum member_search isolation_next_of_first(const struct view *v, bool may_be_called);
+/* True if a seed may be another node. */
+bool isolation_has_other_seed(const struct isolation *s, const struct view *v);
 /* Judges the seeds of a node or gateway that has the setting join. */
 enum cluster_join isolation_judge_seeds(const struct isolation *s, const struct view *v);
-/* Returns a seed that has stopped, and will call no other node when it starts; else NULL. */
+/* Returns a seed that is down, and will call no other node when it starts; else NULL. */
 const struct addr *isolation_find_stopped_seed(const struct isolation *s, const struct view *v);
 /* True if this node is isolated. On a gateway: if all live nodes that it knows are. */
 bool isolation_holds(const struct view *v);

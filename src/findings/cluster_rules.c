@@ -301,12 +301,22 @@ cluster_rules_quorum(struct slice cluster)
                                                            : FINDING_quorum_few_replicas;
 }
 
+bool
+cluster_rules_awaits_calls(struct slice cluster)
+{
+    return stat_rows_says(cluster, "isolated", "yes") && !stat_rows_says(cluster, "gateway", "yes") &&
+           (stat_rows_says(cluster, "seeds", "none") ||
+            (stat_rows_says(cluster, "seeds", "ok") && stat_rows_says(cluster, "members", "1")));
+}
+
 /* Adds what only a node knows. */
 static void
 node_check(struct finding_list *l, const struct survey *s)
 {
     enum finding_id quorum = cluster_rules_quorum(s->head);
-    bool is_joining = stat_rows_says(s->head, "phase", "joining");
+    bool is_isolated = stat_rows_says(s->head, "isolated", "yes");
+    bool is_joining =
+        stat_rows_says(s->head, "phase", "joining") || cluster_rules_awaits_calls(s->head);
     double skew = stat_rows_number(s->head, "clock_skew");
     char time[DURATION_MAX];
 
@@ -321,8 +331,7 @@ node_check(struct finding_list *l, const struct survey *s)
     /* A node that is away has other keys until it is back. */
     finding_list_add_if(l, FINDING_keys_differ,
                         s->away == 0 && stat_rows_number(s->head, "keys_behind") > 0);
-    finding_list_add_if(l, FINDING_isolated,
-                        !is_joining && stat_rows_says(s->head, "isolated", "yes"));
+    finding_list_add_if(l, FINDING_isolated, is_isolated && !is_joining);
     finding_list_add_if(l, FINDING_joining, is_joining);
     finding_list_add_if(l, FINDING_resyncing, stat_rows_says(s->head, "copying", "yes"));
     finding_list_add_if(l, FINDING_versions_differ, s->has_other_release);

@@ -107,6 +107,16 @@ def settings_that_do_not_fit():
         shows(node, gone="memory_exceeds memory_file")
 
 
+def run_without_a_marker():
+    port, folder = free_ports(1)[0], path()
+    env = {"TMPDIR": str(folder), "RUNTIME_DIRECTORY": None}
+    with Node(0, HTTP, "-p", port, env=env) as node:
+        shows(node, "crashes_unknown")
+    folder.mkdir()
+    with Node(0, HTTP, "-p", port, env=env) as node:
+        shows(node, gone="crashes_unknown")
+
+
 def certificates():
     authority, both, port = Authority(), path(), free_ports(1)[0]
 
@@ -313,6 +323,14 @@ def seeds():
         shows(node, gone="seeds_unresolved")
 
 
+def sole_seed():
+    with Cluster(1, **NAMED) as c:
+        c.add()
+        shows(c.node(0), "no_other_seed")
+        succeed(c.node(0), "config", "set", "join=" + c.seeds(None))
+        shows(c.node(0), gone="no_other_seed")
+
+
 def deaths():
     with Machines(3, disks=True, rereplicate_after="1h", replace_after="1h", **NAMED) as c:
         node = c.node(0)
@@ -435,10 +453,11 @@ def changes():
 
 
 if __name__ == "__main__":
-    if verdicts.run([slow_node, flash, tenants, broken_link, quorum, deaths, links_and_clocks,
+    if verdicts.run([slow_node, flash, tenants, broken_link, quorum, deaths, links_and_clocks, logins,
                      changes, seeds, memory_and_connections, encryption, pools_and_prefixes, disk,
                      gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit,
-                     logins], at_once=6):
+                     sole_seed, run_without_a_marker],
+                    at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")
     tap.done()

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A node that should have a cluster and has none is neither ready nor in sync."""
 
+import itertools
 import os
 import pathlib
 import signal
@@ -14,7 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import tap  # noqa: E402
 import web  # noqa: E402
 from cluster import Cluster, free_ports, poll  # noqa: E402
-from server import Server, program_exists  # noqa: E402
+from server import Server, program_exists, wait_until  # noqa: E402
 
 
 def site(count=0, **settings):
@@ -154,15 +155,45 @@ def node_that_only_itself_has_as_a_seed_returns():
         is_well(c.restart(0, cluster_port=port), "it calls the members of its last run", alive="3")
 
 
-def sync_status_at_a_restarted_seed_waits_for_its_members():
-    port = free_ports(1)[0]
-    with site(join=at(port)) as c:
-        c.add(cluster_port=port)
-        c.add()
-        is_well(c.node(0), "two nodes", alive="2")
-        c.leave(0)
-        said = c.restart(0, cluster_port=port).ctl("sync-status", "--wait", "60")[1]
-        tap.ok("in sync: 2 nodes" in said, "it is not in sync alone", said)
+def await_readiness(node):
+    """Asks more often than members call a seed."""
+    return wait_until(lambda: web.status(node, "GET", "/health/ready") == 200)
+
+
+def rolling_restart_by_readiness_keeps_the_keys_of_one_seed():
+    keys = [b"key:%d" % number for number in range(300)]
+    for own_seed, end in itertools.product((False, True), ("stop", "kill", "drain")):
+        port = free_ports(1)[0]
+        first = {"cluster_port": port, "join": at(port) if own_seed else None}
+        with site(join=at(port), gossip_profile="lan") as c:
+            c.add(**first)
+            c.add()
+            c.add()
+            c.agree()
+            is_well(c.node(0), f"{end}, with join={first['join']}")
+            with c.conn() as conn:
+                for key in keys:
+                    conn.set(key, b"value")
+            for index in range(3):
+                c.rest()
+                {"stop": c.leave, "kill": c.kill, "drain": lambda i: drain(c, i)}[end](index)
+                poll(lambda: all(node.cluster()["alive"] == "2" for node in c.running()))
+                node = c.restart(index, **({} if index else first))
+                await_readiness(node)
+                tap.is_(node.cluster()["alive"], "3", f"node {index} is not ready alone")
+            with c.conn() as conn:
+                found = conn.ask(b"get %s\r\n" % b" ".join(keys), b"END\r\n")
+            tap.is_(found.count(b"VALUE "), len(keys), "all keys are left")
+
+
+def first_node_serves_while_it_waits_for_calls():
+    with site() as c:
+        node = c.node(c.add(join=None))
+        tap.ok(poll(lambda: web.status(node, "GET", "/health") == 200), "it serves")
+        said = [node.once(b"stats findings\r\n")]
+        poll(lambda: said.append(node.once(b"stats findings\r\n")) or b"health ok" in said[-1])
+        tap.ok(b":name isolated" not in b"".join(said), "the wait raises no alarm", said[0])
+        is_well(node, "it ends by itself")
 
 
 def reload_changes_seeds_but_no_role():
@@ -195,7 +226,8 @@ if __name__ == "__main__":
             stale_seeds_show_and_can_be_replaced,
             remembered_members_serve_as_seeds,
             node_that_only_itself_has_as_a_seed_returns,
-            sync_status_at_a_restarted_seed_waits_for_its_members,
+            rolling_restart_by_readiness_keeps_the_keys_of_one_seed,
+            first_node_serves_while_it_waits_for_calls,
             reload_changes_seeds_but_no_role,
             seeds_of_the_join_command_are_unsaved,
         ]

@@ -18,13 +18,13 @@
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
 #include "encoding/duration.h"
+#include "findings/cluster_rules.h"
 #include "types/sync_fault.h"
 #include <stdio.h>
 #include <time.h>
 
 #define ASK_EVERY (250 * USEC_PER_MSEC)
 #define WAIT_MAX  86400 /* seconds */
-#define CALLS_WAIT 3 /* seconds in which members call a seed that has restarted */
 
 struct round {
     struct member_poll    poll;     /* its link is to the server that the user named */
@@ -123,7 +123,9 @@ answer_explain(struct slice a, struct slice first, char *out, size_t size)
     bool joins = says(a, "phase", "joining"); /* it may still load its files */
 
     out[0] = '\0';
-    if (says(a, "isolated", "yes") && !(joins && says(a, "seeds", "ok"))) {
+    if (!joins && cluster_rules_awaits_calls(a)) {
+        snprintf(out, size, "has started alone, and waits 3 s for members of an earlier run");
+    } else if (says(a, "isolated", "yes") && !(joins && (says(a, "seeds", "ok") || says(a, "seeds", "none")))) {
         snprintf(out, size, "%shas not found its cluster: %s (join)",
                  joins ? "is not ready (joining) and " : "",
                  says(a, "seeds", "unresolved") ? "a seed does not resolve"
@@ -442,14 +444,6 @@ round_say(const struct round *r, bool all, struct err_detail *d)
     return e;
 }
 
-/* A first node cannot tell its first start from a restart until its members have called it. */
-static bool
-round_awaits_members(const struct round *r)
-{
-    return r->poll.count == 1 && stat_rows_find(r->poll.cluster, "seeds").len > 0 &&
-           stat_rows_real(member_list_value(&r->poll.reply->member, "since")) < CALLS_WAIT;
-}
-
 err_t
 cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
@@ -464,13 +458,10 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
         return e;
     }
     until = clock_now() + wait * USEC_PER_SEC;
-    for (unsigned held = 0;;) {
+    for (;;) {
         e = round_run(&r, &all, d);
-        bool awaits = !e && all && round_awaits_members(&r) &&
-                      held++ < CALLS_WAIT * USEC_PER_SEC / ASK_EVERY;
-
-        if (!awaits && ((!e && all) || (e && e != ERR_IO && e != ERR_TIMEOUT) ||
-                        clock_now() >= until || interrupt_came())) {
+        if ((!e && all) || (e && e != ERR_IO && e != ERR_TIMEOUT) || clock_now() >= until ||
+            interrupt_came()) {
             break;
         }
         nanosleep(&pause, NULL);

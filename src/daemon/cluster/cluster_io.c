@@ -311,7 +311,7 @@ introduce(struct cluster_io *g, struct err_detail *d)
     };
     err_t e = local_member_make(&config, &g->self, d);
 
-    g->self.search = g->seeds != NULL ? SEARCH_MINORITY : SEARCH_DONE;
+    g->self.search = g->seeds != NULL ? SEARCH_MINORITY : SEARCH_MAJORITY;
     (void)cluster_sockets_advertise(&g->places, &g->self.addr); /* host may be a NAT's address */
     g->conns.self = (struct peer_hello){
         .version_min = CLUSTER_VERSION_MIN,

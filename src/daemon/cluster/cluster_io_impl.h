@@ -20,6 +20,8 @@
 #define CLUSTER_IO_EVIDENCE_MAX 1024
 #define CLUSTER_IO_PORT_DEFAULT 21211 /* for seeds, if the local port gives no hint */
 
+_Static_assert(SEEDS_MAX <= ISOLATION_SEEDS, "seeds_get() fills isolation.seed");
+
 struct evidence {
     node_id              id;
     enum member_evidence what;
@@ -37,8 +39,9 @@ struct cluster_io {
     uint64_t                   first_join; /* its hash at the start */
     struct isolation           isolation;
     uint64_t                   searched_view; /* number of the view last judged; 0: judge again */
-    struct ev_timer            search; /* runs while isolated, or while the seeds are stale */
+    struct ev_timer            search; /* runs while a seed or a former member is missing */
     unsigned                   search_rounds;
+    bool                       is_first; /* it may start a cluster without any other node */
     struct cluster_conns       conns;
     struct member_info         self;
     struct cluster_sockets     places;

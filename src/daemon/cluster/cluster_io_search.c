@@ -10,9 +10,11 @@
 #include "base/hash.h"
 #include "daemon/cluster/cluster_io_impl.h"
 #include "node/core/node.h"
+#include "node/stats/own_findings.h"
 #include "proto/gossip_codec.h"
 
 #define SEED_CALL_ROUNDS 10 /* between calls to stale seeds */
+#define CALLED_ROUNDS    3  /* in which the members call a seed that has restarted */
 
 void
 cluster_io_recall(struct cluster_io *g, struct slice saved_ring)
@@ -32,7 +34,7 @@ cluster_io_recall(struct cluster_io *g, struct slice saved_ring)
     }
 }
 
-/* A node that is its own seed is not isolated, but may have had a cluster too. */
+/* A node that is its own seed does not stay isolated, but may have had a cluster too. */
 static bool
 misses_former(const struct cluster_io *g, const struct view *v)
 {
@@ -82,10 +84,12 @@ cluster_io_on_search(struct ev_loop *ev, struct ev_timer *w, int events)
     const struct addr *stopped = isolation_find_stopped_seed(s, membership_view(g->membership));
     bool is_isolated = g->self.search != SEARCH_DONE;
     unsigned round = g->search_rounds++;
-    unsigned every = is_isolated ? 1 : SEED_CALL_ROUNDS;
+    /* A sole seed may have drained, and return alone. A name can give it two addresses. */
+    unsigned every = is_isolated || s->seed_count <= 2 ? 1 : SEED_CALL_ROUNDS;
 
     (void)ev;
     (void)events;
+    g->searched_view = g->search_rounds == CALLED_ROUNDS ? 0 : g->searched_view;
     if (stopped != NULL && !is_isolated) {
         call(g, stopped);
         return;
@@ -106,6 +110,26 @@ cluster_io_on_search(struct ev_loop *ev, struct ev_timer *w, int events)
     }
 }
 
+static enum member_search
+search_next(struct cluster_io *g, const struct view *v)
+{
+    enum member_search next = isolation_next(&g->isolation, v);
+
+    g->is_first |=
+        g->join[0] == '\0' || (next == SEARCH_DONE && membership_alive(g->membership) <= 1);
+    return g->is_first ? isolation_next_of_first(v, g->search_rounds < CALLED_ROUNDS) : next;
+}
+
+/* True if only the calls of other members would bring this node back after a restart. */
+static bool
+depends_on_calls(const struct cluster_io *g, const struct view *v)
+{
+    const struct settings *s = g->settings;
+
+    return membership_alive(g->membership) > 1 && !isolation_has_other_seed(&g->isolation, v) &&
+           s->disk.data_dir[0] == '\0' && s->ext.memory_file[0] == '\0' && !settings_has_flash(s);
+}
+
 void
 cluster_io_search(struct cluster_io *g)
 {
@@ -120,9 +144,9 @@ cluster_io_search(struct cluster_io *g)
     join = g->join[0] != '\0' ? isolation_judge_seeds(&g->isolation, v) : join;
     atomic_store(&g->config.node->seeds, join);
     g->config.node->config.has_unsaved_seeds = g->added != NULL && join != JOIN_OK && v->count > 1;
+    own_findings_set(g->config.node, FINDING_no_other_seed, depends_on_calls(g, v));
     if (g->self.search != SEARCH_DONE) {
-        g->self.search =
-            join == JOIN_NONE ? SEARCH_DONE : (uint8_t)isolation_next(&g->isolation, v);
+        g->self.search = (uint8_t)search_next(g, v);
         membership_set_search(g->membership, g->self.search, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
     }

@@ -29,6 +29,7 @@ struct lasting {
 
 struct own_findings {
     size_t first_limit; /* memory_limit at the start */
+    _Atomic bool is_set[FINDINGS];
     /* The reviewing worker's. */
     size_t reviewed_count;
     uint64_t reviewed[FINDING_LIST_MAX]; /* identities */
@@ -49,6 +50,12 @@ own_findings_new(const struct settings *s)
         o->first_limit = SETTINGS_LIVE(s->store.memory_limit);
     }
     return o;
+}
+
+void
+own_findings_set(const struct node *n, enum finding_id id, bool holds)
+{
+    n->findings->is_set[id] = holds;
 }
 
 void
@@ -208,6 +215,9 @@ findings_decide(struct worker *w, char name[CLUSTER_NAME_MAX])
         counters_check(&l, w, list[SERVER_LIST_NODE]);
         setup_findings_add(&l, w, n->findings->first_limit);
         finding_list_add_if(&l, FINDING_joining, v == NULL && settings_has_cluster(n->settings));
+        for (unsigned id = 0; id < FINDINGS; id++) {
+            finding_list_add_if(&l, (enum finding_id)id, n->findings->is_set[id]);
+        }
         patience_apply(&l, n->findings, w->now);
     }
     return l;

@@ -9,11 +9,14 @@
  */
 #pragma once
 #include "node/core/worker.h"
+#include "types/finding.h"
 
 #define OWN_FINDINGS_EVERY (2 * USEC_PER_SEC)
 
 /* Returns NULL if out of memory.  The caller frees the result with free().  Any thread. */
 struct own_findings *own_findings_new(const struct settings *s);
+/* Begins or ends a finding without values that only the daemon can decide.  Any thread. */
+void own_findings_set(const struct node *n, enum finding_id id, bool holds);
 /* Notes refusals of a tenant, of which one was for this key.  The key may be empty. */
 void own_findings_note_refusal(const struct worker *w, struct slice tenant, struct slice key,
                                unsigned count);
