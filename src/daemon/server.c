@@ -30,6 +30,7 @@
 #include "node/auth/auth.h"
 #include "node/core/node.h"
 #include "node/node_setup.h"
+#include "node/stats/own_findings.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -350,6 +351,7 @@ server_watch_files(struct server *srv, struct err_detail *d)
 static int
 server_start(struct server *srv)
 {
+    const struct settings *s = srv->settings;
     struct worker_threads_config config = {
         .node = srv->node,
         .peer_auth = srv->peer_auth,
@@ -373,8 +375,9 @@ server_start(struct server *srv)
     if (e) {
         return startup_fail_to_open(e, &d);
     }
-    srv->node->facts.crashes = run_marker_open(srv->persist ? srv->settings->disk.data_dir : NULL,
-                                               srv->settings->net.port, clock_now());
+    own_findings_set(srv->node, FINDING_crashes_unknown,
+                     !run_marker_open(s, srv->persist ? s->disk.data_dir : NULL, clock_now(),
+                                      &srv->node->facts.crashes));
     persist_note_flash(srv->persist, srv->flash != NULL);
     /* Workers answer queued datagrams at once, and the load would undo a delete. */
     atomic_store(&srv->node->recovering,

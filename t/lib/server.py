@@ -80,6 +80,7 @@ class Server:
         environment = dict(os.environ)
         environment["MEMCACHED_PORT_FILENAME"] = os.path.join(self.dir, "ports")
         environment.setdefault("MAGPIE_HTTP", "no")  # its port is one for the whole machine
+        environment["TMPDIR"] = self.dir  # for the file that marks its run
         environment.update(env or {})
         environment = {name: value for name, value in environment.items() if value is not None}
         self.stderr_path = os.path.join(self.dir, "stderr")

@@ -16,6 +16,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
+from cluster import free_ports  # noqa: E402
 from server import DEADLINE, PROGRAM, Server, exits, wait_until  # noqa: E402
 
 DAY = 86400
@@ -72,6 +73,33 @@ def crashes_count_until_a_clean_stop():
         tap.is_(runs[3]["last_crash"], "-", "and is cleared")
 
 
+def crashes_count_without_any_folder_of_its_own():
+    port, nowhere = free_ports(2)
+    for role in ([], ["--weight=0", f"--join=127.0.0.1:{nowhere}"]):
+        with tempfile.TemporaryDirectory() as place:
+            def crashes(end, *args):
+                env = {"TMPDIR": place, "RUNTIME_DIRECTORY": None}
+                return run_until(end, "-p", port, *role, *args, env=env)[0]["crashes"]
+            tap.is_([crashes(signal.SIGKILL), crashes(signal.SIGABRT)], ["0", "1"], f"{role}")
+            tap.is_(crashes(signal.SIGTERM, "-m8"), "0", "another server gets the port")
+            tap.is_([crashes(signal.SIGTERM), crashes(signal.SIGTERM)], ["2", "0"], "a clean stop")
+            tap.is_(list(pathlib.Path(place).glob("*/*")), [], "leaves no file")
+
+
+def folder_that_others_control_is_not_used():
+    for why, prepare in (
+        ("all may write in it", lambda path: (path.mkdir(), path.chmod(0o777))),
+        ("it is a link", lambda path: path.symlink_to(path.parent)),
+    ):
+        with tempfile.TemporaryDirectory() as place:
+            folder = pathlib.Path(place, f"magpied-{os.geteuid()}")
+            prepare(folder)
+            env = {"TMPDIR": place, "RUNTIME_DIRECTORY": None}
+            with Server("-p", *free_ports(1), env=env) as server:
+                tap.ok(b"crashes_unknown" in server.once(b"stats findings\r\n"), why)
+                tap.is_(list(folder.glob("running*")), [], "it gets no file")
+
+
 def marker_may_hold_any_bytes():
     now = int(time.time())
     for content, count, why in (
@@ -101,6 +129,8 @@ if __name__ == "__main__":
             stripped_program_names_its_functions_and_its_build,
             daemon_without_a_log_writes_its_report_to_a_file,
             crashes_count_until_a_clean_stop,
+            crashes_count_without_any_folder_of_its_own,
+            folder_that_others_control_is_not_used,
             marker_may_hold_any_bytes,
             marker_of_a_running_process_is_no_crash,
         ]

@@ -1,5 +1,8 @@
 #include "daemon/os/run_marker.h"
+#include "base/hash.h"
 #include "base/log.h"
+#include "daemon/os/startup.h"
+#include "settings/settings.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -7,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define HAS_EXITED 0x74697865u /* "exit" */
@@ -27,30 +31,72 @@ content_write(uint32_t state)
     (void)n; /* a full disk loses only the earlier crashes */
 }
 
+/* Tells servers apart that have had the same port. */
+static uint64_t
+server_digest(const struct settings *s)
+{
+    char line[4096];
+    int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
+    ssize_t len = fd < 0 ? 0 : read(fd, line, sizeof line);
+
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return hash_bytes(line, len > 0 ? (size_t)len : 0) +
+           hash_bytes(s->net.listen, strlen(s->net.listen)) +
+           hash_bytes(s->net.unix_socket, strlen(s->net.unix_socket));
+}
+
+/* Another user may have taken the name first, to fake or hide a crash. */
 static bool
-path_find(const char *data_dir, int64_t port)
+folder_make_private(const char *path)
+{
+    struct stat st;
+
+    if ((mkdir(path, 0700) < 0 && errno != EEXIST) || lstat(path, &st) < 0) {
+        return false;
+    }
+    errno = EPERM;
+    return S_ISDIR(st.st_mode) && st.st_uid == geteuid() && (st.st_mode & 022) == 0;
+}
+
+/* Sets marker_path, or leaves it empty if no marker is needed. Returns false and errno. */
+static bool
+path_find(const struct settings *s, const char *data_dir)
 {
     const char *runtime = getenv("RUNTIME_DIRECTORY"); /* systemd separates several by colons */
+    long long port = s->net.port;
+    size_t size = sizeof marker_path;
     int len = 0;
 
     if (data_dir != NULL) {
-        len = snprintf(marker_path, sizeof marker_path, "%s/.running", data_dir);
+        len = snprintf(marker_path, size, "%s/.running", data_dir);
     } else if (runtime != NULL && runtime[0] == '/') {
-        len = snprintf(marker_path, sizeof marker_path, "%.*s/.running-%lld",
-                       (int)strcspn(runtime, ":"), runtime, (long long)port);
+        len = snprintf(marker_path, size, "%.*s/.running-%lld", (int)strcspn(runtime, ":"), runtime,
+                       port);
+    } else if (port >= 0) { /* a server on a random port has no predecessor */
+        len = snprintf(marker_path, size, "%.1000s/magpied-%lu", startup_temporary_folder(),
+                       (unsigned long)geteuid());
+        if (!folder_make_private(marker_path)) {
+            return false;
+        }
+        len += snprintf(marker_path + len, size - (size_t)len, "/running-%lld-%016llx", port,
+                        (unsigned long long)server_digest(s));
     }
-    return len > 0 && (size_t)len < sizeof marker_path;
+    errno = ENAMETOOLONG;
+    return (size_t)len < size;
 }
 
-struct crash_times
-run_marker_open(const char *data_dir, int64_t port, usec_t now)
+bool
+run_marker_open(const struct settings *s, const char *data_dir, usec_t now, struct crash_times *ret)
 {
     const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK;
+    bool has_path = path_find(s, data_dir);
 
-    if (!path_find(data_dir, port)) {
-        return content.crashes;
+    if (marker_path[0] == '\0') {
+        return true;
     }
-    int fd = open(marker_path, flags | O_CREAT | O_EXCL, 0600);
+    int fd = has_path ? open(marker_path, flags | O_CREAT | O_EXCL, 0600) : -1;
     bool was_there = fd < 0 && errno == EEXIST;
 
     fd = was_there ? open(marker_path, flags) : fd;
@@ -61,14 +107,15 @@ run_marker_open(const char *data_dir, int64_t port, usec_t now)
         if (fd >= 0) {
             (void)close(fd);
         }
-        return content.crashes;
+        return false;
     }
     if (was_there && content.state != HAS_EXITED) {
         crash_times_add(&content.crashes, now);
     }
     marker_fd = fd;
     content_write(0);
-    return content.crashes;
+    *ret = content.crashes;
+    return true;
 }
 
 void

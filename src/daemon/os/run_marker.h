@@ -2,17 +2,23 @@
  * run_marker.h - detects that the last process crashed, by a file that only a clean stop removes.
  *
  * The file is ".running" in the data directory, where all releases ignore names with a leading dot.
- * Without one, it is ".running-PORT" in $RUNTIME_DIRECTORY. Without both, or if the file cannot be
- * used, the process knows of no crash. Main thread. Tested in t/system/crashes.py.
+ * Without one, it is ".running-PORT" in $RUNTIME_DIRECTORY. Without both, it is in the private folder
+ * "magpied-UID" of $TMPDIR or /var/tmp. All servers of the user share that folder, and a port may
+ * pass to another one. So the name has a digest of the command line and the addresses there.
+ *
+ * Main thread. Tested in t/system/crashes.py.
  */
 #pragma once
 #include "types/crash_times.h"
 
 #include <stdbool.h>
 
-/* Marks this process as running. Returns the crashes since the last clean stop. data_dir may be
- * NULL. Call once. */
-struct crash_times run_marker_open(const char *data_dir, int64_t port, usec_t now);
+struct settings;
+
+/* Marks this process as running, and gets the crashes since the last clean stop. data_dir may be
+ * NULL. Returns false if the file cannot be used, so that crashes are unknown. Call once. */
+bool run_marker_open(const struct settings *s, const char *data_dir, usec_t now,
+                     struct crash_times *ret);
 /* Marks the exit as no crash. A clean stop also clears the earlier crashes; an exit with an error
  * keeps them. Does nothing without an open marker. */
 void run_marker_close(bool is_clean);

@@ -63,16 +63,22 @@ startup_fail_to_open(err_t e, const struct err_detail *d)
     return startup_fail(d, EX_OSERR);
 }
 
+const char *
+startup_temporary_folder(void)
+{
+    const char *folder = getenv("TMPDIR");
+
+    return folder != NULL && folder[0] == '/' ? folder : "/var/tmp";
+}
+
 /* A daemon loses its standard error, and may have no log file. */
 static void
 startup_name_crash_report(void)
 {
     static char path[PATH_MAX];
-    const char *folder = getenv("TMPDIR");
 
-    (void)snprintf(path, sizeof path, "%s/magpied-crash-%ld-%lld.txt",
-                   folder != NULL && folder[0] == '/' ? folder : "/var/tmp", (long)getpid(),
-                   (long long)(clock_now() / USEC_PER_SEC));
+    (void)snprintf(path, sizeof path, "%s/magpied-crash-%ld-%lld.txt", startup_temporary_folder(),
+                   (long)getpid(), (long long)(clock_now() / USEC_PER_SEC));
     panic_set_file(path);
 }
 

@@ -27,3 +27,5 @@ int startup_finish_as_root(struct startup *st);
 int startup_confine(struct startup *st);
 /* Lets the parent of a daemon exit with success. */
 void startup_detach(struct startup *st);
+/* Returns $TMPDIR if that is an absolute path, else /var/tmp. */
+const char *startup_temporary_folder(void);
