@@ -54,34 +54,34 @@ node_is_back(struct slice cluster)
 {
     struct listed_member self = member_list_find(cluster, stat_rows_find(cluster, "self"));
 
-    return admin_row_equals(cluster, "phase", "syncing") &&
+    return stat_rows_says(cluster, "phase", "syncing") &&
            slice_is(member_list_value(&self, "in_ring"), "yes") &&
            !slice_is(member_list_value(&self, "unreachable"), "yes") &&
-           !admin_row_equals(cluster, "acting", "0");
+           !stat_rows_says(cluster, "acting", "0");
 }
 
 static const char *
 node_state(const struct admin *a, struct slice cluster, struct slice persist)
 {
-    if (admin_row_equals(persist, "state", "recovering")) {
-        bool has_read = admin_row_equals(persist, "recovery_progress", "100");
+    if (stat_rows_says(persist, "state", "recovering")) {
+        bool has_read = stat_rows_says(persist, "recovery_progress", "100");
 
         return a->clustered && has_read ? "joining" : "recovering";
     }
-    if (!admin_row_equals(cluster, "cluster", "yes")) {
+    if (!stat_rows_says(cluster, "cluster", "yes")) {
         return a->clustered ? "joining" : "ready";
     }
-    if (admin_row_equals(cluster, "phase", "draining") ||
-        admin_row_equals(cluster, "phase", "left")) {
+    if (stat_rows_says(cluster, "phase", "draining") ||
+        stat_rows_says(cluster, "phase", "left")) {
         return "draining";
     }
-    if (admin_row_equals(cluster, "ready", "yes")) {
+    if (stat_rows_says(cluster, "ready", "yes")) {
         return "ready";
     }
-    if (admin_row_equals(cluster, "gateway", "yes")) {
+    if (stat_rows_says(cluster, "gateway", "yes")) {
         return "joining";
     }
-    return admin_row_equals(cluster, "phase", "up") || node_is_back(cluster) ? "copying"
+    return stat_rows_says(cluster, "phase", "up") || node_is_back(cluster) ? "copying"
                                                                              : "joining";
 }
 
@@ -143,7 +143,7 @@ health_answer(struct call *c, bool needs_copies)
     if (admin_ask_rows(c, "stats cluster", &cluster) &&
         admin_ask_rows(c, "stats persist", &persist)) {
         state = node_state(c->admin, slice_of_buf(&cluster), slice_of_buf(&persist));
-        if (needs_copies && admin_row_equals(slice_of_buf(&cluster), "isolated", "yes") &&
+        if (needs_copies && stat_rows_says(slice_of_buf(&cluster), "isolated", "yes") &&
             (strcmp(state, "ready") == 0 || strcmp(state, "copying") == 0)) {
             state = "isolated";
         }
@@ -228,7 +228,7 @@ admin_cluster(struct call *c)
         const char *state = node_state(c->admin, rows, slice_of_buf(&persist));
 
         j = admin_json(c);
-        if (admin_row_equals(rows, "cluster", "yes") && strcmp(state, "recovering") != 0) {
+        if (stat_rows_says(rows, "cluster", "yes") && strcmp(state, "recovering") != 0) {
             put_plain_rows(&j, rows, "members");
             put_nodes(&j, "members", rows, &shares);
         } else {
@@ -273,7 +273,7 @@ admin_ring(struct call *c)
 
     if (admin_ask_rows(c, "stats ring", &ring) && admin_ask(c, &part, 1, &ranges)) {
         struct slice rows = slice_of_buf(&ring);
-        bool is_member = !admin_row_equals(rows, "cluster", "no");
+        bool is_member = !stat_rows_says(rows, "cluster", "no");
 
         j = admin_json(c);
         json_put_bool(&j, "cluster", is_member);

@@ -31,7 +31,7 @@ admin_findings_merge(struct call *c, struct finding_list *ret)
     struct admin_poll members = { .choose = verdict_commands };
     struct admin_poll gateway = { .commands = "stats findings", .only = &self };
 
-    ok = ok && (!admin_row_equals(v.cluster, "gateway", "yes") || poll_add(c, &gateway, &v)) &&
+    ok = ok && (!stat_rows_says(v.cluster, "gateway", "yes") || poll_add(c, &gateway, &v)) &&
          poll_add(c, &members, &v);
     if (ok && !verdict_finish(&v)) {
         admin_refuse(c->response, 500, "out of memory");

@@ -249,14 +249,6 @@ admin_complain(struct call *c, struct slice answer)
     admin_refuse(c->response, status, "%s", why.text);
 }
 
-/* -- rows -------------------------------------------------------------------------------------- */
-
-bool
-admin_row_equals(struct slice rows, const char *name, const char *value)
-{
-    return slice_is(stat_rows_find(rows, name), value);
-}
-
 /* -- JSON -------------------------------------------------------------------------------------- */
 
 struct json

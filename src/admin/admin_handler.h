@@ -125,7 +125,6 @@ bool admin_findings_merge(struct call *c, struct finding_list *ret);
 
 /* True if name is valid for a JSON member. */
 bool admin_row_name_ok(struct slice name);
-bool admin_row_equals(struct slice rows, const char *name, const char *value);
 
 /* -- responses --------------------------------------------------------------------------------- */
 

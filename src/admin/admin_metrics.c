@@ -492,7 +492,7 @@ put_apps(struct prom *p, struct call *c, struct slice cluster)
     struct buf rows = { 0 };
     struct listed_member m;
 
-    if (!admin_row_equals(cluster, "gateway", "yes")) {
+    if (!stat_rows_says(cluster, "gateway", "yes")) {
         admin_ask_optional(c, "stats apps", &rows);
     }
     if (put_durations(p, slice_of_buf(&rows), "", "app_duration_seconds")) {
@@ -519,10 +519,10 @@ put_pools(struct prom *p, struct call *c, struct slice cluster)
 {
     struct buf rows = { 0 };
 
-    if (!admin_row_equals(cluster, "gateway", "yes")) {
+    if (!stat_rows_says(cluster, "gateway", "yes")) {
         admin_ask_optional(c, "stats pools", &rows);
     }
-    if (rows.len > 0 && !admin_row_equals(slice_of_buf(&rows), "pools", "0")) {
+    if (rows.len > 0 && !stat_rows_says(slice_of_buf(&rows), "pools", "0")) {
         put_exports(p, "stats pools", slice_of_buf(&rows));
     }
     buf_free(&rows);

@@ -90,7 +90,7 @@ admin_poll_run(struct call *c, struct slice cluster, struct admin_poll *p)
 {
     const struct admin_backend *backend = admin_backend_of(c);
     const struct listed_member self = admin_poll_self(c, cluster);
-    const bool is_one = p->only || !admin_row_equals(cluster, "cluster", "yes");
+    const bool is_one = p->only || !stat_rows_says(cluster, "cluster", "yes");
     struct listed_member m = p->only ? *p->only : self;
     size_t count = is_one;
     size_t sent = 0;

@@ -304,7 +304,8 @@ cluster_rules_quorum(struct slice cluster)
 bool
 cluster_rules_awaits_calls(struct slice cluster)
 {
-    return stat_rows_says(cluster, "isolated", "yes") && !stat_rows_says(cluster, "gateway", "yes") &&
+    return stat_rows_says(cluster, "isolated", "yes") &&
+           !stat_rows_says(cluster, "gateway", "yes") &&
            (stat_rows_says(cluster, "seeds", "none") ||
             (stat_rows_says(cluster, "seeds", "ok") && stat_rows_says(cluster, "members", "1")));
 }

@@ -38,12 +38,6 @@ struct round {
 
 /* -- asking ------------------------------------------------------------------------------------ */
 
-static bool
-says(struct slice rows, const char *name, const char *value)
-{
-    return slice_is(stat_rows_find(rows, name), value);
-}
-
 static err_t
 answer_read(struct text_client *l, struct buf *ret, struct err_detail *d)
 {
@@ -93,7 +87,7 @@ member_commands(const struct listed_member *m)
 static bool
 settings_differ(struct slice a, struct slice first)
 {
-    return says(a, "settings", "stable") && says(first, "settings", "stable") &&
+    return stat_rows_says(a, "settings", "stable") && stat_rows_says(first, "settings", "stable") &&
            !slice_eq(stat_rows_find(a, "settings_digest"),
                      stat_rows_find(first, "settings_digest"));
 }
@@ -108,7 +102,7 @@ rings_differ(struct slice a, struct slice first)
 static bool
 answer_confirms(const struct round *r, struct slice a)
 {
-    bool is_yes = r->asks_settled ? says(a, "settled", "yes")
+    bool is_yes = r->asks_settled ? stat_rows_says(a, "settled", "yes")
                                   : slice_is(member_list_sync_status(a), "all");
 
     return is_yes && !rings_differ(a, r->poll.cluster) && !settings_differ(a, r->poll.cluster);
@@ -119,18 +113,21 @@ static void
 answer_explain(struct slice a, struct slice first, char *out, size_t size)
 {
     struct slice skew = stat_rows_find(a, "clock_skew");
-    bool refusals = says(a, "clock_refusals", "yes"), pending = says(a, "epoch_pending", "yes");
-    bool joins = says(a, "phase", "joining"); /* it may still load its files */
+    bool refusals = stat_rows_says(a, "clock_refusals", "yes");
+    bool pending = stat_rows_says(a, "epoch_pending", "yes");
+    bool joins = stat_rows_says(a, "phase", "joining"); /* it may still load its files */
+    struct slice seeds = stat_rows_find(a, "seeds");
+    bool lacks_seeds = !slice_is(seeds, "ok") && !slice_is(seeds, "none");
 
     out[0] = '\0';
     if (!joins && cluster_rules_awaits_calls(a)) {
         snprintf(out, size, "has started alone, and waits 3 s for members of an earlier run");
-    } else if (says(a, "isolated", "yes") && !(joins && (says(a, "seeds", "ok") || says(a, "seeds", "none")))) {
+    } else if (stat_rows_says(a, "isolated", "yes") && (!joins || lacks_seeds)) {
         snprintf(out, size, "%shas not found its cluster: %s (join)",
                  joins ? "is not ready (joining) and " : "",
-                 says(a, "seeds", "unresolved") ? "a seed does not resolve"
-                 : says(a, "seeds", "stale")    ? "too few seeds answer as members"
-                                                : "it or its peers reach too few of their seeds");
+                 slice_is(seeds, "unresolved") ? "a seed does not resolve"
+                 : slice_is(seeds, "stale")    ? "too few seeds answer as members"
+                                               : "it or its peers reach too few of their seeds");
     } else if (skew.len > 0 && !slice_is(skew, "0")) {
         struct slice id = stat_rows_find(a, "clock_peer"), peer = member_list_name(a, id, id);
         bool behind = skew.ptr[0] == '-';
@@ -140,13 +137,13 @@ answer_explain(struct slice a, struct slice first, char *out, size_t size)
                  refusals ? "; replicas are missing" : "");
     } else if (refusals) {
         snprintf(out, size, "lacks replicas that it refused because of clock skew");
-    } else if (pending && says(a, "majority", "no")) {
+    } else if (pending && stat_rows_says(a, "majority", "no")) {
         snprintf(out, size, "reaches no majority of the voters and refuses quorum keys");
-    } else if (says(a, "copying", "yes")) {
+    } else if (stat_rows_says(a, "copying", "yes")) {
         snprintf(out, size, "is resyncing, %llu records and %llu bytes so far",
                  (unsigned long long)stat_query_number(a, "copied_records"),
                  (unsigned long long)stat_query_number(a, "copied_bytes"));
-    } else if (!says(a, "ready", "yes")) {
+    } else if (!stat_rows_says(a, "ready", "yes")) {
         struct slice phase = stat_rows_find(a, "phase");
 
         snprintf(out, size, "is not ready (%.*s)", (int)phase.len, phase.ptr);
@@ -156,8 +153,8 @@ answer_explain(struct slice a, struct slice first, char *out, size_t size)
         snprintf(out, size, "has a different ring than %.*s", (int)name.len, name.ptr);
     } else if (pending) {
         snprintf(out, size, "waits until the voters agree on the ring of quorum keys");
-    } else if (says(a, "settings", "adopting") || says(a, "settings", "moving") ||
-               settings_differ(a, first)) {
+    } else if (stat_rows_says(a, "settings", "adopting") ||
+               stat_rows_says(a, "settings", "moving") || settings_differ(a, first)) {
         snprintf(out, size, "waits for a change of the cluster's settings");
     }
 }
@@ -203,10 +200,9 @@ member_report(struct round *r, const struct member_reply *m, bool *all)
     } else {
         /* An older release has all copies unless it has evicted. "stats reset" leaves this
          * counter alone. */
-        enum copies_text_keys keys = answer_keys(a) == COPIES_TEXT_UNKNOWN &&
-                                             says(stat_query_of(&m->first), "evictions_total", "0")
-                                         ? COPIES_TEXT_ALL
-                                         : answer_keys(a);
+        bool has_all = answer_keys(a) == COPIES_TEXT_UNKNOWN &&
+                       stat_rows_says(stat_query_of(&m->first), "evictions_total", "0");
+        enum copies_text_keys keys = has_all ? COPIES_TEXT_ALL : answer_keys(a);
 
         r->keys = keys > r->keys ? keys : r->keys;
         answer_explain(a, r->poll.cluster, why, sizeof why);
@@ -296,7 +292,7 @@ round_run(struct round *r, bool *ret_all, struct err_detail *d)
             return err_set(d, ERR_NOMEM, "out of memory for the report");
         }
     }
-    if (!e && says(r->poll.cluster, "gateway", "yes")) {
+    if (!e && stat_rows_says(r->poll.cluster, "gateway", "yes")) {
         struct member_reply own = { .name = "gateway", .client = "-", .is_self = true };
 
         e = member_report_links(r, &own) ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory");
@@ -403,7 +399,7 @@ round_warn(const struct round *r, struct json *j)
             warning_say(j, &count, text);
         }
     }
-    if (says(r->poll.cluster, "quorum", "refused")) {
+    if (stat_rows_says(r->poll.cluster, "quorum", "refused")) {
         warning_say(j, &count, "quorum keys are refused; see \"magpiectl status\"");
     }
     if (count > 0) {

@@ -2,9 +2,9 @@
  * run_marker.h - detects that the last process crashed, by a file that only a clean stop removes.
  *
  * The file is ".running" in the data directory, where all releases ignore names with a leading dot.
- * Without one, it is ".running-PORT" in $RUNTIME_DIRECTORY. Without both, it is in the private folder
- * "magpied-UID" of $TMPDIR or /var/tmp. All servers of the user share that folder, and a port may
- * pass to another one. So the name has a digest of the command line and the addresses there.
+ * Without one, it is ".running-PORT" in $RUNTIME_DIRECTORY. Without both, it is in the private
+ * folder "magpied-UID" of $TMPDIR or /var/tmp. All servers of the user share that, and a port may
+ * pass to another one. So the name there has a digest of the command line and the addresses.
  *
  * Main thread. Tested in t/system/crashes.py.
  */
