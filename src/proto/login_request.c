@@ -18,7 +18,7 @@ login_request_text(struct buf *out, struct slice user, struct slice password,
 {
     *ret_welcome = SLICE("STORED\r\n");
     return room_make(out, user, password) &&
-           buf_printf(out, "set auth 0 0 %zu\r\n%.*s %.*s\r\n", user.len + 1 + password.len,
+           buf_printf(out, "set auth 0 -1 %zu\r\n%.*s %.*s\r\n", user.len + 1 + password.len,
                       (int)user.len, user.ptr, (int)password.len, password.ptr);
 }
 

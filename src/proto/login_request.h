@@ -8,7 +8,7 @@
 #pragma once
 #include "base/buf.h"
 
-/* memcached's text protocol (-Y). */
+/* memcached's text protocol (-Y).  A server without logins executes it; see connector.c. */
 MUST_CHECK bool login_request_text(struct buf *out, struct slice user, struct slice password,
                                    struct slice *ret_welcome);
 /* Binary protocol: SASL PLAIN. */

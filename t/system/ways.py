@@ -5,6 +5,7 @@ MAGPIED=memcached runs the same checks on memcached.
 """
 
 import os
+import pathlib
 import pty
 import signal
 import subprocess
@@ -138,6 +139,18 @@ def logins():
             logins_of(s, word)
 
 
+def server_without_logins_keeps_no_password():
+    """It executes the text login, which is a set."""
+    with tempfile.TemporaryDirectory() as folder:
+        with Server("--data-dir", folder) as s, s.conn() as c:
+            for name, tool in (("magpiectl", lambda *words, **more: ctl(*words, "version", **more)),
+                               ("magpie-bench", load)):
+                code = tool(s.port, "--user", "me", env={"CACHE_PASSWORD": SECRET})[0]
+                tap.is_((code, c.get(b"auth")), (DONE, None), name)
+        tap.is_([path for path in pathlib.Path(folder).rglob("*")
+                 if path.is_file() and SECRET.encode() in path.read_bytes()], [], "nor in a file")
+
+
 def logins_of(s, word):
     """The same for a server, and a file with the password."""
     known = ("--user", "me", "--password-file", word)
@@ -145,6 +158,9 @@ def logins_of(s, word):
     tap.is_(ctl(s.port, "--user", "me", "get", "a", env={"CACHE_PASSWORD": SECRET}),
             (DONE, "1"), "by the environment")
     tap.is_(load(s.port, *known, "--idle", "2")[0], DONE, "a load with a login")
+    with s.conn() as c:
+        c.set(b"auth", b"me " + SECRET.encode())
+        tap.is_(c.stats(b"apps")["errors"], "0", "these logins count as no error")
     for tool in (lambda *words, **more: ctl(s.port, *words, "get", "a", **more),
                  lambda *words, **more: load(s.port, *words, **more)):
         answer = tool("--user", "me", env={"CACHE_PASSWORD": "open-barley"})
@@ -209,6 +225,7 @@ def main():
     program_exists()
     certs.program_exists()
     tap.run([certificates, copy_from_plaintext_to_tls_works, logins, usage,
+             server_without_logins_keeps_no_password,
              hostile_replies_are_refused, suspended_client_goes_on_under_tls])
 
 

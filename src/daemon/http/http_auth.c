@@ -40,7 +40,7 @@ token_try(int fd, const char *token, size_t len)
     static const char stored[] = "STORED\r\n";
     struct timeval timeout = { .tv_sec = TIMEOUT };
     char request[TOKEN_MAX + 64], answer[sizeof stored - 1];
-    int head = snprintf(request, sizeof request, "set auth 0 0 %zu\r\n", len);
+    int head = snprintf(request, sizeof request, "set auth 0 -1 %zu\r\n", len);
     size_t size = (size_t)head + len + 2;
     bool good;
 

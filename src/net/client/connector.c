@@ -198,26 +198,36 @@ way_secure(const struct connector *w, const char *address, const char *host, str
     return up == 1 ? ERR_OK : way_fail(c, address, "TLS", d);
 }
 
-/* Sends the login request and checks the reply. */
+/* Sends the login request and checks the reply.  A server without logins would store a text login,
+ * which is a set.  So a set without a password goes first; only a server with logins refuses it. */
 static err_t
 way_greet(const struct connector *w, const char *address, struct channel *c, struct err_detail *d)
 {
-    char answer[ANSWER_MAX], quoted[LOG_QUOTE_MAX];
+    char answer[ANSWER_MAX] = "", quoted[LOG_QUOTE_MAX];
+    bool is_text = slice_is(w->welcome, "STORED\r\n");
     size_t len = 0;
 
-    if (channel_send_all(c, slice_of(w->hello.ptr, w->hello.len)) < 0) {
-        return way_fail(c, address, "login", d);
-    }
-    while (len < w->welcome.len) {
-        ssize_t n = channel_recv(c, answer + len, sizeof answer - len);
-
-        if (n < 0 && errno != EINTR) {
+    for (int is_probe = is_text; is_probe >= 0; is_probe--) {
+        if (channel_send_all(c, is_probe ? SLICE("set auth 0 -1 1\r\n-\r\n")
+                                         : slice_of(w->hello.ptr, w->hello.len)) < 0) {
             return way_fail(c, address, "login", d);
         }
-        if (n == 0) {
-            return err_set(d, ERR_DENIED, "%s: login: the server closed the connection", address);
+        len = 0;
+        while (is_text ? len < sizeof answer && !memchr(answer, '\n', len) : len < w->welcome.len) {
+            ssize_t n = channel_recv(c, answer + len, sizeof answer - len);
+
+            if (n < 0 && errno != EINTR) {
+                return way_fail(c, address, "login", d);
+            }
+            if (n == 0) {
+                return err_set(d, ERR_DENIED, "%s: login: the server closed the connection",
+                               address);
+            }
+            len += n < 0 ? 0 : (size_t)n;
         }
-        len += n < 0 ? 0 : (size_t)n;
+        if (!slice_is(slice_of(answer, len), "CLIENT_ERROR bad authentication token format\r\n")) {
+            break;
+        }
     }
     return slice_eq(slice_of(answer, len), w->welcome)
                ? ERR_OK

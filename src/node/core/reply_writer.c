@@ -106,7 +106,8 @@ reply_writer_write(struct worker *w, struct replyq *q, const struct command *c,
     if (r->code == RPL_BLOB) {
         return answer_bytes(w, q, r->value);
     }
-    if (reply_is_error(r->code)) {
+    /* Our programs find out by that reply that a server has logins: net/client/connector.c. */
+    if (reply_is_error(r->code) && r->code != RPL_TOKEN_FORMAT) {
         metric_add(&w->metrics, M_SESSION_ERRORS, 1);
     }
     return true;

@@ -17,7 +17,7 @@ Test(login_request, text_and_resp_logins_are_encoded)
 {
     cr_assert(login_request_text(&out, SLICE("me"), SLICE("my word"), &welcome));
     cr_expect(slice_is(welcome, "STORED\r\n"));
-    out_is(SLICE("set auth 0 0 10\r\nme my word\r\n"));
+    out_is(SLICE("set auth 0 -1 10\r\nme my word\r\n"));
     cr_assert(login_request_resp(&out, SLICE("me"), SLICE("my word"), &welcome));
     cr_expect(slice_is(welcome, "+OK\r\n"));
     out_is(SLICE("*3\r\n$4\r\nAUTH\r\n$2\r\nme\r\n$7\r\nmy word\r\n"));
