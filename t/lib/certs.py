@@ -130,6 +130,16 @@ class Authority:
     def _path(self, name):
         return os.path.join(self.dir, name)
 
+    def revoke(self, *files, days=30):
+        """The file of a list that revokes these certificates too.  Its next update is in days."""
+        self._count += 1
+        made, config = self._path("%d.crl" % self._count), self._path("ca.conf")
+        for file in files:
+            _openssl("ca", "-config", config, "-revoke", file)
+        _openssl("ca", "-config", config, "-gencrl", "-crl_lastupdate", _date(min(days, 0) - 1),
+                 "-crl_nextupdate", _date(days), "-out", made)
+        return made
+
     def issue(self, name, hosts=("127.0.0.1", "::1", "localhost"), days=30, age=0):
         """A certificate for name (a DNS name) and hosts (names and addresses).
 

@@ -131,6 +131,12 @@ connector_open(const struct connector_options *o, connector_hello *hello, struct
     if (!e && o->tls) {
         e = tls_context_new(&config, &w.tls, d);
     }
+    struct cert_chain ca = !e && o->ca ? tls_context_chain(w.tls, false) : (struct cert_chain){ 0 };
+
+    if (ca.ignored[0] != '\0' || (ca.crl_ends != 0 && ca.crl_ends < clock_wall() / USEC_PER_SEC)) {
+        log_line(LOG_LEVEL_WARNING, "warning: --ca has %s",
+                 ca.ignored[0] != '\0' ? "a block without effect" : "an outdated revocation list");
+    }
     if (!e && o->user) {
         e = way_learn(&w, o, hello, d);
     }

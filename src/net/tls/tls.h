@@ -42,8 +42,8 @@ struct tls_config {
     const char     *cert;       /* this side's certificate and chain */
     const char     *key;        /* NULL: it is in cert */
     bool            key_is_der;
-    const char     *ca;         /* trusted CAs; NULL: a client uses the system's, a server has
-                                   none */
+    const char     *ca;         /* trusted CAs of any level, and revocation lists; NULL: a client
+                                   uses the system's CAs, a server has none */
     enum tls_verify verify;
     const char     *name;       /* DNS name or address that the peer's certificate must match */
     const char     *ciphers;    /* of TLS 1.2 */

@@ -74,6 +74,98 @@ keys_on_called(SSL *ssl, const unsigned char *id, size_t len, SSL_SESSION **ret)
     return 1;
 }
 
+/* -- authorities ------------------------------------------------------------------------------- */
+
+static int64_t
+seconds_of(const ASN1_TIME *t)
+{
+    ASN1_TIME *epoch = ASN1_TIME_set(NULL, 0);
+    int days = 0, seconds = 0;
+
+    if (epoch != NULL) {
+        (void)ASN1_TIME_diff(&days, &seconds, epoch, t);
+    }
+    ASN1_TIME_free(epoch);
+    return (int64_t)days * 86400 + seconds;
+}
+
+/* Returns the issuer of x that ends last, or NULL.  Without x, any of the CAs will do. */
+static X509 *
+issuer_find(STACK_OF(X509) *cas, X509 *x)
+{
+    X509 *last = NULL;
+
+    for (int i = 0; i < sk_X509_num(cas); i++) {
+        X509 *ca = sk_X509_value(cas, i);
+
+        if ((x == NULL || X509_check_issued(ca, x) == X509_V_OK) &&
+            (!last || ASN1_TIME_compare(X509_get0_notAfter(ca), X509_get0_notAfter(last)) > 0)) {
+            last = ca;
+        }
+    }
+    return last;
+}
+
+/* Verifies a chain, and looks up it and its issuers in all revocation lists.  Those come from the
+ * operator and only take trust away, so neither their signatures nor their dates matter.  OpenSSL's
+ * own check would refuse each CA without a current list. */
+static int
+chain_verify(X509_STORE_CTX *check, void *arg)
+{
+    const struct tls_context *c = arg;
+    int ok = X509_verify_cert(check) == 1;
+    STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
+    X509 *x = NULL;
+    X509_REVOKED *entry;
+
+    for (int i = 0; ok && i < sk_X509_num(chain) + (int)CERT_CHAIN_MAX; i++) {
+        x = i < sk_X509_num(chain) ? sk_X509_value(chain, i) : issuer_find(c->cas, x);
+        if (x == NULL || (i > 0 && X509_self_signed(x, 0) == 1)) {
+            break;
+        }
+        for (int k = 0; k < sk_X509_CRL_num(c->crls); k++) {
+            if (X509_CRL_get0_by_cert(sk_X509_CRL_value(c->crls, k), &entry, x) == 1) {
+                X509_STORE_CTX_set_error(check, X509_V_ERR_CERT_REVOKED);
+                ok = 0;
+            }
+        }
+    }
+    return ok;
+}
+
+/* Takes the revocation lists of the CA file, and notes its other blocks.  False on an error. */
+static bool
+authorities_read(struct tls_context *c, const struct tls_config *config)
+{
+    BIO *file = BIO_new_file(config->ca, "r");
+    const char *key = config->key != NULL ? config->key : config->cert;
+    bool ok = file != NULL && (c->crls = sk_X509_CRL_new_null()) != NULL;
+    char *label, *head;
+    unsigned char *bytes;
+    long len;
+
+    while (ok && PEM_read_bio(file, &label, &head, &bytes, &len) == 1) {
+        if (strcmp(label, PEM_STRING_X509_CRL) == 0) {
+            X509_CRL *crl = d2i_X509_CRL(NULL, &(const unsigned char *){ bytes }, len);
+            const ASN1_TIME *next = crl != NULL ? X509_CRL_get0_nextUpdate(crl) : NULL;
+
+            if (next != NULL && (c->notes.crl_ends == 0 || seconds_of(next) < c->notes.crl_ends)) {
+                c->notes.crl_ends = seconds_of(next);
+            }
+            ok = crl != NULL && sk_X509_CRL_push(c->crls, crl) > 0;
+        } else if (strcmp(label, PEM_STRING_X509) != 0 && strcmp(label, PEM_STRING_X509_OLD) != 0 &&
+                   strcmp(label, PEM_STRING_X509_TRUSTED) != 0 &&
+                   !(strstr(label, "PRIVATE KEY") && key && strcmp(key, config->ca) == 0)) {
+            snprintf(c->notes.ignored, sizeof c->notes.ignored, "%s", label);
+        }
+        OPENSSL_free(label);
+        OPENSSL_free(head);
+        OPENSSL_clear_free(bytes, (size_t)len);
+    }
+    BIO_free(file);
+    return ok && ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE; /* its end */
+}
+
 /* -- contexts ---------------------------------------------------------------------------------- */
 
 static err_t
@@ -122,8 +214,9 @@ context_forget(SSL_CTX *ssl)
 }
 
 static err_t
-context_believe(SSL_CTX *ssl, const struct tls_config *config, struct err_detail *d)
+context_believe(struct tls_context *c, const struct tls_config *config, struct err_detail *d)
 {
+    SSL_CTX *ssl = c->ssl;
     int mode = SSL_VERIFY_PEER;
 
     if (config->verify == TLS_VERIFY_NONE) {
@@ -142,9 +235,18 @@ context_believe(SSL_CTX *ssl, const struct tls_config *config, struct err_detail
                    ? ERR_OK
                    : err_set(d, ERR_IO, "the system's certificates cannot be read");
     }
-    if (SSL_CTX_load_verify_file(ssl, config->ca) != 1) {
+    if (SSL_CTX_load_verify_file(ssl, config->ca) != 1 || !authorities_read(c, config) ||
+        (c->cas = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ssl))) == NULL) {
         return context_complain(d, ERR_INVALID, "authorities", config->ca);
     }
+    /* A chain may end below a root.  Otherwise the root's limits and dates must apply. */
+    for (int i = 0; i < sk_X509_num(c->cas); i++) {
+        if (issuer_find(c->cas, sk_X509_value(c->cas, i)) == NULL) {
+            X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ssl), X509_V_FLAG_PARTIAL_CHAIN);
+        }
+    }
+    ERR_clear_error();
+    SSL_CTX_set_cert_verify_callback(ssl, chain_verify, c);
     if (config->serves) {
         SSL_CTX_set_client_CA_list(ssl, SSL_load_client_CA_file(config->ca));
     }
@@ -288,7 +390,7 @@ tls_context_new(const struct tls_config *config, struct tls_context **ret, struc
     if (!e && (c->keys.first == NULL || config->cert != NULL)) {
         e = context_show(c->ssl, config, d);
         if (!e) {
-            e = context_believe(c->ssl, config, d);
+            e = context_believe(c, config, d);
         }
     }
     if (e) {
@@ -304,19 +406,6 @@ tls_context_share(struct tls_context *c)
 {
     atomic_fetch_add(&c->owners, 1);
     return c;
-}
-
-static int64_t
-seconds_of(const ASN1_TIME *t)
-{
-    ASN1_TIME *epoch = ASN1_TIME_set(NULL, 0);
-    int days = 0, seconds = 0;
-
-    if (epoch != NULL) {
-        (void)ASN1_TIME_diff(&days, &seconds, epoch, t);
-    }
-    ASN1_TIME_free(epoch);
-    return (int64_t)days * 86400 + seconds;
 }
 
 /* Returns false if x is NULL, or if there is no room. */
@@ -335,29 +424,12 @@ chain_add(struct cert_chain *chain, const X509 *x, bool is_in_ca_file)
     return true;
 }
 
-/* Returns the issuer of x that ends last, or NULL.  Without x, any of the CAs will do. */
-static X509 *
-issuer_find(STACK_OF(X509) *cas, X509 *x)
-{
-    X509 *last = NULL;
-
-    for (int i = 0; i < sk_X509_num(cas); i++) {
-        X509 *ca = sk_X509_value(cas, i);
-
-        if ((x == NULL || X509_check_issued(ca, x) == X509_V_OK) &&
-            (!last || ASN1_TIME_compare(X509_get0_notAfter(ca), X509_get0_notAfter(last)) > 0)) {
-            last = ca;
-        }
-    }
-    return last;
-}
-
 struct cert_chain
 tls_context_chain(const struct tls_context *c, bool verifies)
 {
-    STACK_OF(X509) *shown = NULL, *cas = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(c->ssl));
+    STACK_OF(X509) *shown = NULL, *cas = c->cas;
     X509 *x = SSL_CTX_get0_certificate(c->ssl), *ca = NULL;
-    struct cert_chain chain = { 0 };
+    struct cert_chain chain = c->notes;
 
     (void)SSL_CTX_get0_chain_certs(c->ssl, &shown);
     for (int i = 0; chain_add(&chain, x, false); x = sk_X509_value(shown, i++)) {
@@ -367,7 +439,6 @@ tls_context_chain(const struct tls_context *c, bool verifies)
     while (chain_add(&chain, ca, true) && X509_self_signed(ca, 0) != 1) {
         ca = issuer_find(cas, ca);
     }
-    sk_X509_pop_free(cas, X509_free);
     ERR_clear_error();
     return chain;
 }
@@ -379,6 +450,8 @@ tls_context_free(struct tls_context *c)
         return;
     }
     SSL_CTX_free(c->ssl);
+    sk_X509_pop_free(c->cas, X509_free);
+    sk_X509_CRL_pop_free(c->crls, X509_CRL_free);
     free(c->name);
     free(c);
 }

@@ -16,6 +16,9 @@ struct tls_context {
     bool            serves;
     struct tls_keys keys;
     char           *name; /* NULL: any */
+    STACK_OF(X509)     *cas;  /* of the CA file; NULL without one */
+    STACK_OF(X509_CRL) *crls; /* likewise */
+    struct cert_chain   notes; /* about that file; no entries */
 };
 
 struct tls {
