@@ -494,8 +494,11 @@ membership_set_address(struct membership *c, const struct member_info *self, use
 void
 membership_set_search(struct membership *c, uint8_t search, usec_t now, struct membership_out *out)
 {
+    uint8_t guards = settings_guards(c->settings);
+
     membership_begin(c);
-    if (c->self.search != search) {
+    if (c->self.search != search || c->self.guards != guards) {
+        c->self.guards = guards;
         c->self.search = search;
         c->view_stale = true;
         membership_announce(c, now);

@@ -219,7 +219,7 @@ void membership_seeds_add(struct membership *c, const struct addr *addr, size_t 
 /* Replaces the address and host that this node announces.  Call only while it is alone. */
 void membership_set_address(struct membership *c, const struct member_info *self, usec_t now,
                             struct membership_out *out);
-/* Announces this enum member_search, if it is new. */
+/* Announces this enum member_search, and settings_guards(), if one of them is new. */
 void membership_set_search(struct membership *c, uint8_t search, usec_t now,
                            struct membership_out *out);
 /* A call has reached this process itself, so it is a seed under another address. */

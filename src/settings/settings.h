@@ -346,6 +346,8 @@ bool settings_has_tls(const struct settings *s);
 bool settings_asks_certificates(const struct settings *s);
 /* True if a client or HTTP listener has the prefix mtls:. */
 bool settings_has_mtls(const struct settings *s);
+/* Returns the GUARD_* bits of types/cluster.h, with those that are waived.  Any thread. */
+uint8_t settings_guards(const struct settings *s);
 /* True if clients are served by UDP.  It stays off where it would bypass client certificates. */
 bool settings_has_udp(const struct settings *s);
 /* Part of settings_check(): the TLS settings are complete, and no listener bypasses required

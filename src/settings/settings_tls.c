@@ -1,4 +1,7 @@
 #include "settings/settings.h"
+#include "types/cluster.h"
+
+#define MUTUAL (GUARD_TLS | GUARD_CERTS)
 
 /* True if a listen address has the prefix, such as "mtls:".  The text also matches in a tag. */
 static bool
@@ -53,6 +56,49 @@ bool
 settings_has_udp(const struct settings *s)
 {
     return s->net.udp_port != 0 && s->net.unix_socket[0] == '\0' && !clients_show(s);
+}
+
+/* Returns what all client addresses demand.  Loopback counts only if there is no other one. */
+static unsigned
+listen_guards(const struct settings *s, bool *ret_is_local)
+{
+    unsigned unsaid = !s->tls.tls ? 0 : s->tls.tls_verify >= 2 ? MUTUAL : GUARD_TLS;
+    unsigned of[2] = { MUTUAL, MUTUAL };
+    const char *at = s->net.listen + strspn(s->net.listen, ",; ");
+
+    *ret_is_local = true;
+    do {
+        size_t len = strcspn(at, ",;");
+        const char *tls = strstr(at, "tls:");
+
+        tls = tls != NULL && tls > at && tls < at + len ? tls : NULL;
+        const char *host = tls != NULL ? tls + 4 : at;
+        bool is_local = strncmp(host, "127.", 4) == 0 || strncmp(host, "localhost", 9) == 0 ||
+                        strncmp(host + (*host == '['), "::1", 3) == 0;
+
+        of[is_local] &= !tls ? unsaid : tls[-1] == 'm' ? MUTUAL : tls[-1] == 'b' ? GUARD_TLS : 0;
+        *ret_is_local &= is_local;
+        at += len + strspn(at + len, ",; ");
+    } while (*at != '\0');
+    return settings_has_udp(s) ? 0 : of[*ret_is_local];
+}
+
+uint8_t
+settings_guards(const struct settings *s)
+{
+    bool is_local = true, is_unix = s->net.unix_socket[0] != '\0' && s->net.resp_port == 0;
+    unsigned has = is_unix ? 0 : listen_guards(s, &is_local);
+    unsigned waived = s->auth.tenant[0] != '\0' || s->cluster.witness ? GUARD_LOGIN : 0;
+
+    has |= settings_require_login(s) ? GUARD_LOGIN : 0;
+    /* Its traffic stays on the machine.  Any process there is a client, unless it must log in. */
+    if (is_unix || (is_local && settings_is_gateway(s))) {
+        waived |= ((has | waived) & GUARD_LOGIN) != 0 ? MUTUAL : GUARD_TLS;
+    }
+    if (is_unix && (s->net.unix_mode & 7) == 0 && !settings_http_of(s).is_on) {
+        waived |= GUARD_LOGIN | MUTUAL; /* the socket's mode chooses the clients */
+    }
+    return (uint8_t)(GUARD_KNOWN | has | GUARD_WAIVED(waived));
 }
 
 /* True if HTTP requires a certificate, a token or a login. */

@@ -96,6 +96,10 @@ enum member_search { SEARCH_DONE, SEARCH_MINORITY, SEARCH_MAJORITY };
 /* Whether the setting join leads to the cluster: the row "seeds" of "stats cluster". */
 enum cluster_join { JOIN_NONE, JOIN_OK, JOIN_STALE, JOIN_UNRESOLVED };
 
+/* What a process demands of its clients. Processes exchange these bits: settings_guards(). */
+enum { GUARD_LOGIN = 1, GUARD_TLS = 2, GUARD_CERTS = 4, GUARD_KNOWN = 8 };
+#define GUARD_WAIVED(guards) ((guards) << 4) /* its setup makes them needless */
+
 /* A node's announcement. Only that node changes it, raising the incarnation each time. */
 struct member_info {
     node_id             id;
@@ -123,6 +127,7 @@ struct member_info {
     uint32_t            unsaved;     /* the set of those that a restart would change */
     uint8_t             search;      /* enum member_search; sent only with asks */
     uint32_t            rights;      /* rights_news_digest() of what it knows; likewise */
+    uint8_t             guards;      /* GUARD_*; likewise. 0: older releases drop them */
 };
 
 #define CLUSTER_NAME_MAX (CLUSTER_HOST_MAX + 9) /* bytes of "[host]:65535" and its NUL */
@@ -141,7 +146,8 @@ static inline bool
 cluster_member_is_stripped(const struct member_info *m)
 {
     return ((m->features & CLUSTER_NAMED) != 0 && m->release[0] == '\0') ||
-           ((m->features & CLUSTER_ASKS) != 0 && !cluster_config_is_known(&m->asks));
+           ((m->features & CLUSTER_ASKS) != 0 &&
+            (!cluster_config_is_known(&m->asks) || (m->version_max >= 5 && m->guards == 0)));
 }
 
 /* True if the member holds no keys, but may vote: cluster/ring_plan.h. */

@@ -175,8 +175,11 @@ cluster_io_follow_settings(struct cluster_io *g)
     char join[SETTINGS_TEXT_MAX];
     struct err_detail d = { "" };
 
-    if (g == NULL || g->leaves ||
-        strcmp(settings_text(g->settings, SETTING_join, join), g->join) == 0) {
+    if (g == NULL || g->leaves) {
+        return;
+    }
+    g->searched_view = 0; /* also for its guards */
+    if (strcmp(settings_text(g->settings, SETTING_join, join), g->join) == 0) {
         return;
     }
     if (g->seeds ? seeds_set(g->seeds, join, &d) : cluster_io_resolve(g, join, &g->seeds, &d)) {
@@ -184,7 +187,6 @@ cluster_io_follow_settings(struct cluster_io *g)
         return;
     }
     memcpy(g->join, join, strlen(join) + 1);
-    g->searched_view = 0;
     gossip_on_seeds(g);
 }
 

@@ -145,8 +145,9 @@ cluster_io_search(struct cluster_io *g)
     atomic_store(&g->config.node->seeds, join);
     g->config.node->config.has_unsaved_seeds = g->added != NULL && join != JOIN_OK && v->count > 1;
     own_findings_set(g->config.node, FINDING_no_other_seed, depends_on_calls(g, v));
-    if (g->self.search != SEARCH_DONE) {
-        g->self.search = (uint8_t)search_next(g, v);
+    if (g->self.search != SEARCH_DONE ||
+        v->node[v->self].info.guards != settings_guards(g->settings)) {
+        g->self.search = g->self.search != SEARCH_DONE ? (uint8_t)search_next(g, v) : SEARCH_DONE;
         membership_set_search(g->membership, g->self.search, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
     }
