@@ -212,9 +212,9 @@ server_follow_settings(struct server *srv)
         udp_follow_rate(&srv->udp);
         maintenance_wake(srv->maintenance);
         acceptor_follow_settings(&srv->acceptor);
-        http_follow_settings(srv->http);
         worker_threads_follow_settings(srv->workers);
     }
+    http_follow_settings(srv->http); /* a witness also follows its cluster */
     if (config_reload_has_missed(srv->reload) && !ev_is_active(&srv->missed) &&
         !ev_is_pending(&srv->missed)) {
         ev_timer_init(&srv->missed, server_on_missed, 1., 0.);

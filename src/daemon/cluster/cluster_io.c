@@ -142,6 +142,22 @@ event_report(struct cluster_io *g, const struct membership_event *e)
     }
 }
 
+/* Makes a witness require logins if a node does.  Dead nodes count if no live one tells. */
+static void
+witness_follow_guards(struct cluster_io *g, const struct view *v)
+{
+    unsigned of[2] = { 0 };
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        of[n->state < MEMBER_DEAD] |= n->info.weight > 0 ? n->info.guards : 0;
+    }
+    unsigned guards = of[1] != 0 ? of[1] : of[0] != 0 ? of[0] : GUARD_LOGIN;
+
+    if (atomic_exchange(&g->config.node->cluster_guards, guards) != guards) {
+        worker_threads_follow_settings(g->workers); /* closes connections without a login */
+    }
+}
+
 void
 cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
 {
@@ -152,6 +168,9 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
         g->config.saved_votes(g->config.arg, out->votes, out->votes_number);
     }
     if (out->view != NULL) {
+        if (g->settings->cluster.witness) {
+            witness_follow_guards(g, out->view);
+        }
         ring_report(g, out->view);
         view_reclaim_publish(&g->views, out->view);
         worker_threads_wake(g->workers, UINT64_MAX >> (64 - g->config.node->worker_count));
@@ -360,6 +379,7 @@ cluster_io_new(const struct cluster_io_config *config, struct cluster_io **ret,
     g->settings = config->node->settings;
     g->first_join = hash_bytes(g->join, strlen(settings_text(g->settings, SETTING_join, g->join)));
     config->node->seeds = g->join[0] != '\0' ? JOIN_OK : JOIN_NONE; /* judged after recovery */
+    config->node->cluster_guards = g->settings->cluster.witness ? GUARD_LOGIN : 0;
     g->views.node = config->node;
     pthread_mutex_init(&g->lock, NULL);
     e = watchers_init(g) == ERR_OK ? ERR_OK : err_set(d, ERR_NOMEM, "out of file descriptors");

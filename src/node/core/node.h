@@ -126,6 +126,7 @@ struct node {
     struct wal_buffer    *wal;
     struct flash         *flash;      /* node/flash/flash.h, or NULL. Owned and set likewise */
     struct auth *_Atomic  auth;       /* the users, or NULL. Owned; set once, at any time */
+    _Atomic unsigned      cluster_guards; /* of a witness: node/session/witness_door.h */
     _Atomic bool          has_external_users; /* Cyrus SASL has accepted a login: tenant.c */
     struct node_certs     certs;      /* set before workers are created */
     struct node_members   members;    /* likewise */

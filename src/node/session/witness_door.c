@@ -1,0 +1,42 @@
+#include "node/session/witness_door.h"
+#include "node/command/execute.h"
+#include "proto/text.h"
+
+static bool
+is_diagnosis(const struct command *c)
+{
+    return c->op == OP_VERSION ||
+           (c->op == OP_STATS && (c->args.len == 0 || slice_is(c->args, "cluster") ||
+                                  slice_is(c->args, "findings") || slice_is(c->args, "node")));
+}
+
+bool
+witness_door_run(struct client *d)
+{
+    unsigned guards = d->worker->node->cluster_guards;
+    bool is_text = d->protocol == CLIENT_TEXT_LOGIN;
+
+    if ((guards & GUARD_LOGIN) == 0) {
+        d->protocol = is_text ? CLIENT_TEXT : d->redis ? CLIENT_RESP : CLIENT_BINARY;
+        return true;
+    }
+    while (!d->closing && d->in.rest.len > 0 && !(d->work = !client_has_room(d))) {
+        struct command c = { .protocol = d->redis ? PROTO_RESP : PROTO_BINARY };
+        struct reply r = { .code = RPL_WITNESS_SHUT };
+        size_t used = 0;
+
+        if (is_text && text_parse(&(struct text_parser){ 0 }, d->in.rest, &c, &used) == TEXT_MORE &&
+            d->in.rest.len <= LINE_MAX_BYTES) {
+            break;
+        }
+        d->in.rest = slice_from(d->in.rest, used);
+        if (used > 0 && (guards & GUARD_KNOWN) == 0 && is_diagnosis(&c)) {
+            execute_keyless(d, &c, &r);
+        } else { /* only "stats" is sure to have no value that follows */
+            c = (struct command){ .protocol = is_text ? PROTO_TEXT : c.protocol,
+                                  .close_after = used == 0 || c.op != OP_STATS };
+        }
+        client_reply(d, &c, &r);
+    }
+    return false;
+}
