@@ -241,7 +241,8 @@ bool node_has_key(const struct node *n, uint64_t id);
 static inline bool
 node_requires_login(const struct node *n)
 {
-    return n->auth != NULL && SETTINGS_LIVE(n->settings->auth.require_login);
+    return (n->auth != NULL && SETTINGS_LIVE(n->settings->auth.require_login)) ||
+           (n->cluster_guards & GUARD_LOGIN) != 0;
 }
 
 /* Returns what the rights of logins follow from now.  Any thread. */

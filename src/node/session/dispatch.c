@@ -23,6 +23,7 @@
 #include "node/session/request_limit.h"
 #include "node/session/rights.h"
 #include "node/session/upload_value.h"
+#include "node/session/witness_door.h"
 #include "node/stats/client_load.h"
 #include "node/stats/hotkeys.h"
 #include "node/stats/metadump.h"
@@ -338,8 +339,8 @@ dispatch_negotiate(struct client *d)
     bool binary = (unsigned char)d->in.rest.ptr[0] == BINARY_REQUEST;
 
     /* An optional login can be any binary command, but only the first text command. */
-    if (d->worker->node->auth && d->accepts != SESSION_TRUSTED &&
-        (!binary || node_requires_login(d->worker->node))) {
+    if (d->accepts != SESSION_TRUSTED &&
+        ((d->worker->node->auth && !binary) || node_requires_login(d->worker->node))) {
         d->protocol = binary ? CLIENT_BINARY_LOGIN : CLIENT_TEXT_LOGIN;
     } else {
         d->protocol = binary ? CLIENT_BINARY : CLIENT_TEXT;
@@ -503,7 +504,8 @@ dispatch_run(struct client *d)
         d->worker->indirect -= worker_key_commands(d->worker);
         peer_server_run(d);
         d->worker->indirect += worker_key_commands(d->worker);
-    } else if (d->protocol >= CLIENT_TEXT || login_run(d)) {
+    } else if (d->protocol >= CLIENT_TEXT ||
+               (d->worker->node->auth ? login_run(d) : witness_door_run(d))) {
         unsigned done = 0;
 
         while (dispatch_is_ready(d) && dispatch_step(d, &done)) {
