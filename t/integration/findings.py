@@ -138,6 +138,18 @@ def certificates():
         shows(node, gone="certificate_early")
 
 
+def authorities():
+    authority, ca = Authority(), path()
+    texts = [pathlib.Path(file).read_text()
+             for file in (authority.cert, authority.revoke(days=-1), authority.key)]
+    ca.write_text("".join(texts))
+    with Node(0, "--http=notls:127.0.0.1:0", "-l", f"127.0.0.1,mtls:127.0.0.1:{free_ports(1)[0]}",
+              f"--tls-cert={authority.issue('node').both}", f"--tls-ca={ca}") as node:
+        shows(node, "crl_outdated ca_block_ignored")
+        ca.write_text(texts[0])
+        shows(node, gone="crl_outdated ca_block_ignored")
+
+
 def disk():
     with Machines(1, disks=True, on_disk_error="readonly", **NAMED) as c:
         fill(c.node(0), b"k", 100)
@@ -244,7 +256,7 @@ def gateway_that_is_not_asked():
     users = path("".join(f"{name}:secret\n" for name in names))
     with Cluster(4, "-t", 1, pools_file=pools, **NAMED) as c, c.gateway("-Y", users) as gateway:
         node = c.node(0)
-        shows(node, "unprotected", gone="link_fails")
+        shows(node, "unprotected more_open", gone="link_fails")
         check(not poll(lambda: b"no answer on its link" in node.once(b"stats findings\r\n") and
                        "gateway" in str(lines(node, "link_fails")), 15), "its links are fine")
 
@@ -256,7 +268,7 @@ def gateway_that_is_not_asked():
         with repeating(trespass):
             shows(node, "unknown")
         gateway.stop()
-        shows(node, gone="unknown")
+        shows(node, gone="unknown more_open")
 
 
 def pools_and_prefixes():
@@ -456,7 +468,7 @@ if __name__ == "__main__":
     if verdicts.run([slow_node, flash, tenants, broken_link, quorum, deaths, links_and_clocks, logins,
                      changes, seeds, memory_and_connections, encryption, pools_and_prefixes, disk,
                      gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit,
-                     sole_seed, run_without_a_marker],
+                     sole_seed, run_without_a_marker, authorities],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")

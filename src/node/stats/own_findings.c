@@ -13,6 +13,7 @@
 #include "node/stats/setup_findings.h"
 #include "node/stats/stats.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define REFUSAL_LASTS  (10 * USEC_PER_SEC)
@@ -246,6 +247,8 @@ report_set(struct worker *w, const struct finding_list *l)
     struct app_findings report = { .len = 0 };
     struct finding_list rest = { .is_gateway = true };
 
+    report.len = (uint16_t)snprintf(report.rows, sizeof report.rows, "STAT guards %u\r\n",
+                                    settings_guards(w->node->settings));
     for (size_t i = 0; i < l->count; i++) {
         const struct finding *f = &l->row[i];
 

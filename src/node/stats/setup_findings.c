@@ -1,5 +1,6 @@
 #include "node/stats/setup_findings.h"
 #include "cluster/view.h"
+#include "encoding/stat_rows.h"
 #include "node/core/gateway_table.h"
 #include "node/core/tenant.h"
 #include "node/flash/flash.h"
@@ -7,6 +8,8 @@
 #include "settings/pools_warning.h"
 #include "settings/write_level.h"
 #include "types/member_level.h"
+
+#include <stdio.h>
 
 static void
 rights_check(struct finding_list *l, const struct worker *w)
@@ -30,6 +33,71 @@ rights_check(struct finding_list *l, const struct worker *w)
         if (pools_warning_of(asked, id, &outer)) {
             finding_list_add(l, FINDING_pool_without_tenants, 0, "%s\t%s", asked->pool[id].name,
                              asked->pool[outer].name);
+        }
+    }
+}
+
+/* As gateway_table_next().  *ret_guards is 0 for an older release. */
+static bool
+gateway_next(const struct worker *w, size_t *at, struct gateway_row *ret, unsigned *ret_guards)
+{
+    bool found = gateway_table_next(w->node->gateways, at, ret);
+    struct slice rows = found ? slice_of(ret->findings.rows, ret->findings.len) : SLICE("");
+
+    *ret_guards = (uint8_t)(uint64_t)stat_rows_number(rows, "guards");
+    return found;
+}
+
+static void
+guard_check(struct finding_list *l, const struct worker *w, unsigned guard, const char *what)
+{
+    const struct view *v = w->view;
+    const struct slice self = l->node;
+    unsigned enough = guard | GUARD_WAIVED(guard), guards;
+    char other[2 * CLUSTER_NAME_MAX] = "";
+    struct gateway_row g;
+    /* A witness without users admits no client. */
+    bool is_shut = w->node->auth == NULL && node_requires_login(w->node);
+
+    for (size_t at = 0; gateway_next(w, &at, &g, &guards);) {
+        if ((guards & guard) != 0) {
+            snprintf(other, sizeof other, "gateway %s", g.report.name);
+        }
+    }
+    for (uint16_t i = 0; i < v->count; i++) {
+        if (v->node[i].state < MEMBER_DEAD && (v->node[i].info.guards & guard) != 0) {
+            (void)cluster_member_name(&v->node[i].info, other);
+        }
+    }
+    if (other[0] != '\0' && !is_shut && (v->node[v->self].info.guards & enough) == 0) {
+        finding_list_add(l, FINDING_more_open, 0, "%s\t%s", what, other);
+    }
+    l->is_gateway = true;
+    for (size_t at = 0; other[0] != '\0' && gateway_next(w, &at, &g, &guards);) {
+        l->node = slice_of(g.report.name, strlen(g.report.name));
+        if (guards != 0 && (guards & enough) == 0) {
+            finding_list_add(l, FINDING_more_open, 0, "%s\t%s", what, other);
+        }
+    }
+    l->is_gateway = false;
+    l->node = self;
+}
+
+static void
+authorities_check(struct finding_list *l, const struct worker *w)
+{
+    for (unsigned k = 0; k < NODE_CHAINS; k++) {
+        const char *setting = k == NODE_CHAIN_TLS ? "tls_ca" : "peer_ca";
+
+        spin_lock(&w->node->chains_lock);
+        struct cert_chain chain = w->node->chains[k];
+
+        spin_unlock(&w->node->chains_lock);
+        if (chain.ignored[0] != '\0') {
+            finding_list_add(l, FINDING_ca_block_ignored, 0, "%s\t%s", setting, chain.ignored);
+        }
+        if (chain.crl_ends != 0 && chain.crl_ends < (int64_t)worker_wall_ms(w) / 1000) {
+            finding_list_add(l, FINDING_crl_outdated, 0, "%s", setting);
         }
     }
 }
@@ -66,6 +134,12 @@ setup_findings_add(struct finding_list *l, const struct worker *w, size_t first_
     const struct node_config *c = &w->node->config;
 
     rights_check(l, w);
+    authorities_check(l, w);
+    if (w->view != NULL && !l->is_gateway && w->view->self != VIEW_NO_NODE) {
+        guard_check(l, w, GUARD_LOGIN, "login");
+        guard_check(l, w, GUARD_TLS, "TLS");
+        guard_check(l, w, GUARD_CERTS, "certificate");
+    }
     if (settings_holds_keys(w->node->settings)) {
         storage_check(l, w, first_limit);
     }
