@@ -32,7 +32,7 @@ ELSEWHERE = {
     "t/release/findings_release.py": "older_release versions_differ tenants_ignored settings_held",
     "t/soak/findings.py": "out_of_sync few_hits_survive evicts_early commands_slow",
     # These last a moment, or need a fault that no test can hold steady.
-    "t/unit/findings": "suspected quorum_waits quorum_unconfirmed rings_differ flash_slow",
+    "t/unit/findings": "quorum_waits quorum_unconfirmed rings_differ flash_slow",
 }
 NAMED = {"node_id": "n%d", "http": "127.0.0.1:0"}
 NUMBERS = itertools.count()
@@ -362,6 +362,16 @@ def deaths():
         shows(node, gone="stopped crashed")
 
 
+def suspicion():
+    """A node that reaches no other one doubts itself, so its suspicions last."""
+    with Machines(4, **NAMED) as c:
+        c.synced()
+        c.cut([0], [1, 2, 3])
+        shows(c.node(0), "suspected")
+        c.heal()
+        shows(c.node(0), gone="suspected")
+
+
 def links_and_clocks():
     with Machines(3, **NAMED) as c:
         node = c.node(0)
@@ -468,7 +478,7 @@ if __name__ == "__main__":
     if verdicts.run([slow_node, flash, tenants, broken_link, quorum, deaths, links_and_clocks, logins,
                      changes, seeds, memory_and_connections, encryption, pools_and_prefixes, disk,
                      gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit,
-                     sole_seed, run_without_a_marker, authorities],
+                     sole_seed, run_without_a_marker, authorities, suspicion],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")
