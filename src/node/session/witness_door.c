@@ -6,8 +6,9 @@ static bool
 is_diagnosis(const struct command *c)
 {
     return c->op == OP_VERSION ||
-           (c->op == OP_STATS && (c->args.len == 0 || slice_is(c->args, "cluster") ||
-                                  slice_is(c->args, "findings") || slice_is(c->args, "node")));
+           (c->op == OP_STATS &&
+            (c->args.len == 0 || slice_is(c->args, "cluster") || slice_is(c->args, "findings") ||
+             slice_is(c->args, "node") || slice_is(c->args, "peers")));
 }
 
 bool
