@@ -1,4 +1,5 @@
 #include "proto/gossip_codec.h"
+#include "types/member_level.h"
 #include "base/rng.h"
 #include "crypto/keyring.h"
 #include <criterion/criterion.h>
@@ -423,6 +424,35 @@ Test(gossip_codec, voter_run_follows_the_names)
         eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_CODEC_OK));
     cr_assert(eq(int, gossip_codec_next(&r, &read), GOSSIP_CODEC_OK));
     cr_expect(eq(u64, read.info->voter_run, info.voter_run));
+}
+
+Test(gossip_codec, guards_follow_the_digest_of_the_pools)
+{
+    for (uint32_t digest = 0; digest < 2; digest++) {
+        for (size_t cut = 0; cut < 2; cut++) { /* an older release drops the last byte */
+            struct member_info info = info_plain();
+            struct gossip_message m = { .kind = GOSSIP_ALIVE, .info = &info, .id = info.id }, read;
+            struct gossip_codec_reader r;
+            struct packet p;
+            char body[512];
+
+            member_level_set(&info, MEMBER_LEVEL);
+            info.asks.of[CLUSTER_SET_REPLICAS] = 2;
+            info.asks.of[CLUSTER_SET_ITEM_SIZE] = 1 << 20;
+            info.asks.of[CLUSTER_SET_POOLS] = digest;
+            info.guards = GUARD_KNOWN | GUARD_TLS;
+            info.features &= ~(uint64_t)CLUSTER_NAMED;
+            packet_begin(&p);
+            packet_tlv(&p, GOSSIP_ALIVE, body + 3,
+                       gossip_codec_write(&m, body, sizeof body) - 3 - cut);
+            cr_assert(eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label),
+                         GOSSIP_CODEC_OK));
+            cr_assert(eq(int, gossip_codec_next(&r, &read), GOSSIP_CODEC_OK));
+            cr_expect(eq(u64, read.info->asks.of[CLUSTER_SET_POOLS], digest));
+            cr_expect(eq(int, read.info->guards, cut ? 0 : info.guards));
+            cr_expect(eq(int, cluster_member_is_stripped(read.info), cut == 1));
+        }
+    }
 }
 
 /* A later version adds messages and fields. */
