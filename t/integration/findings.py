@@ -238,8 +238,8 @@ def tenants():
 def logins():
     """Clients without a login may still look."""
     users, conf = path("ops:pw\nshop:pw\nstray:pw\n"), path("")
-    with Server(HTTP, "-Y", users, "--require-login=no", f"--config={conf}",
-                "--pools-file", path("shop prefix=shop: users=shop\n")) as server:
+    with Node(0, HTTP, "-Y", users, "--require-login=no", f"--config={conf}",
+              "--pools-file", path("shop prefix=shop: users=shop\n")) as server:
         shows(server, "login_unrestricted")
         conf.write_text("operators = ops, opps\n")
         shows(server, "login_without_rights operator_unknown", gone="login_unrestricted")
