@@ -1,12 +1,10 @@
 #include "node/session/rights.h"
 #include "encoding/tokenize.h"
 #include "node/auth/refusal.h"
+#include "node/core/key_rights.h"
 #include "node/core/route.h"
 #include "node/core/tenant.h"
 #include "proto/key_namespace.h"
-#include "proto/meta.h"
-
-#define META_WRITES (META_BIT('T') | META_BIT('N') | META_BIT('R') | META_BIT('E'))
 
 /* The open forms of the commands with CMD_TENANT_FORMS. */
 static const struct {
@@ -66,14 +64,6 @@ keyless_admit(struct client *d, struct command *c)
     return op_has(c->op, CMD_TENANT) || (op_has(c->op, CMD_TENANT_FORMS) && form_is_open(c));
 }
 
-static inline enum pool_right
-right_needed(const struct command *c)
-{
-    return op_has(c->op, CMD_WRITE) || (c->op == OP_META_GET && (c->meta.has & META_WRITES) != 0)
-               ? POOL_RIGHT_WRITE
-               : POOL_RIGHT_READ;
-}
-
 /* True if the command needs no right to its key. May change its route. */
 static __attribute__((cold, noinline)) bool
 key_is_exempt(const struct client *d, const struct command *c, uint16_t *target)
@@ -84,21 +74,13 @@ key_is_exempt(const struct client *d, const struct command *c, uint16_t *target)
         return *target == ROUTE_NO_NODE ||
                (*target == ROUTE_HERE && (d->worker->observed & WORKER_RECOVERING) != 0);
     }
-    return (c->op == OP_GET || c->op == OP_GETS) && slice_is(c->key, COMMAND_CLUSTER_KEY);
+    return key_rights_is_discovery(c);
 }
 
 static inline bool
 key_admit(const struct client *d, struct command *c, uint16_t *target)
 {
-    enum pool_right right = tenant_right_to_key(d->tenant, c->key);
-
-    if (right == POOL_RIGHT_WRITE) {
-        return true;
-    }
-    if (c->op == OP_META_GET && !meta_is_backup_read(c)) {
-        c->meta.mode = META_MODE_READER;
-    }
-    return right >= right_needed(c) || key_is_exempt(d, c, target);
+    return key_rights_admit(d->tenant, c) || key_is_exempt(d, c, target);
 }
 
 static inline bool
@@ -121,7 +103,7 @@ line_admit(struct tenant *t, struct slice prefix, struct command *c, const struc
 {
     const char *from = prefix.len > 0 ? c->args.ptr + c->args.len : c->key.ptr + c->key.len;
     struct slice rest = slice_of(from, (size_t)(line_skip(mark->in).ptr - 1 - from));
-    enum pool_right needed = right_needed(c);
+    enum pool_right needed = key_rights_needed(c);
     char room[KEY_MAX];
 
     rest.len -= rest.ptr[rest.len - 1] == '\r';
@@ -231,7 +213,7 @@ rights_admit(struct client *d, unsigned n, bool *ret_is_cut)
 enum reply_code
 rights_check_key(struct client *d, const struct command *c)
 {
-    return tenant_right_to_key(tenant_follow(d->tenant), c->key) >= right_needed(c)
+    return tenant_right_to_key(tenant_follow(d->tenant), c->key) >= key_rights_needed(c)
                ? RPL_OK
                : command_count(d, c);
 }
