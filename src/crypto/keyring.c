@@ -4,24 +4,60 @@
 #include "base/num.h"
 #include "crypto/hmac.h"
 #include "encoding/base64.h"
+#include "encoding/uri.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <string.h>
 
 #define ID_TEXT   "magpie key id" /* a key's id comes from its HMAC of this text */
 #define STAMP_MAX (INT64_MAX / 2) /* in a file; leaves room for later stamps */
 
+#define TENANT_TEXT "magpie tenant " /* key derivation label; the name follows */
+#define ID_BYTES    8
+
+static uint64_t
+id_read(const uint8_t bytes[ID_BYTES])
+{
+    uint64_t id = 0;
+
+    for (unsigned i = 0; i < ID_BYTES; i++) {
+        id = id << 8 | bytes[i];
+    }
+    return id != 0 ? id : 1;
+}
+
 uint64_t
 keyring_id(const uint8_t bytes[KEYRING_KEY])
 {
     uint8_t digest[HMAC_BYTES];
-    uint64_t id = 0;
 
     hmac_bytes(slice_of(bytes, KEYRING_KEY), SLICE(ID_TEXT), digest);
-    for (unsigned i = 0; i < sizeof id; i++) {
-        id = id << 8 | digest[i];
+    return id_read(digest);
+}
+
+bool
+keyring_derive(const struct keyring *r, const char *tenant, struct keyring *ret)
+{
+    char text[sizeof TENANT_TEXT + KEYRING_TENANT_MAX];
+    size_t len = strlen(tenant);
+
+    if (r->tenant[0] != '\0' || len == 0 || len > KEYRING_TENANT_MAX) {
+        return false;
     }
-    return id != 0 ? id : 1;
+    *ret = (struct keyring){ .stamp = r->stamp, .count = r->count };
+    memcpy(ret->tenant, tenant, len + 1);
+    len = (size_t)snprintf(text, sizeof text, TENANT_TEXT "%s", tenant);
+    for (unsigned i = 0; i < r->count; i++) {
+        struct keyring_key *key = &ret->key[i];
+
+        key->id = r->key[i].id;
+        hmac_bytes(slice_of(r->key[i].bytes, KEYRING_KEY), slice_of(text, len), key->bytes);
+        for (unsigned k = 0; k < ID_BYTES; k++) {
+            key->bytes[k] = (uint8_t)(key->id >> 8 * (ID_BYTES - 1 - k));
+        }
+    }
+    return true;
 }
 
 const struct keyring_key *
@@ -62,7 +98,7 @@ ring_stamp(struct keyring *r, usec_t now)
 static err_t
 ring_add(struct keyring *r, const uint8_t bytes[KEYRING_KEY])
 {
-    uint64_t id = keyring_id(bytes);
+    uint64_t id = r->tenant[0] != '\0' ? id_read(bytes) : keyring_id(bytes);
 
     if (keyring_find(r, id)) {
         return ERR_INUSE;
@@ -159,15 +195,32 @@ line_take(struct slice *text)
     return lines_trim(line);
 }
 
+/* Returns an error message, or NULL. */
+static const char *
+tenant_read(struct slice name, struct keyring *r)
+{
+    size_t len = 0;
+
+    if (r->count > 0 || r->tenant[0] != '\0') {
+        return "the tenant must be named once, before the keys";
+    }
+    return uri_decode(name, r->tenant, KEYRING_TENANT_MAX, &len) && strlen(r->tenant) == len
+               ? NULL
+               : "this is no name of a tenant";
+}
+
 /* Parses a line into r.  Returns an error message, or NULL. */
 static const char *
 line_read(struct slice line, struct keyring *r)
 {
-    const struct slice stamp = SLICE("stamp ");
+    const struct slice stamp = SLICE("stamp "), tenant = SLICE("tenant ");
     uint8_t bytes[KEYRING_KEY];
     int64_t number;
     size_t len;
 
+    if (line.len > tenant.len && memcmp(line.ptr, tenant.ptr, tenant.len) == 0) {
+        return tenant_read(lines_trim(slice_from(line, tenant.len)), r);
+    }
     if (line.len > stamp.len && memcmp(line.ptr, stamp.ptr, stamp.len) == 0) {
         if (!num_parse_i64(slice_from(line, stamp.len), &number) || number < 0 ||
             number > STAMP_MAX) {
@@ -215,7 +268,12 @@ keyring_parse(struct slice text, struct keyring *ret, struct err_detail *d)
 bool
 keyring_print(const struct keyring *r, struct buf *out)
 {
-    bool ok = buf_printf(out, "# The keys of a cluster of Magpie. The first seals, all open.\n");
+    char name[URI_TEXT_MAX(KEYRING_TENANT_MAX)];
+    int name_len = (int)uri_encode(slice_of(r->tenant, strlen(r->tenant)), name);
+    bool ok =
+        name_len > 0
+            ? buf_printf(out, "# The keys of one tenant's gateways.\ntenant %.*s\n", name_len, name)
+            : buf_printf(out, "# The keys of a cluster of Magpie. The first seals, all open.\n");
 
     ok = ok && (r->stamp == 0 || buf_printf(out, "stamp %lld\n", (long long)r->stamp));
     for (unsigned i = 0; ok && i < r->count; i++) {
@@ -243,8 +301,16 @@ keyring_pack(const struct keyring *r, char out[KEYRING_PACKED_MAX])
 bool
 keyring_unpack(struct slice bytes, usec_t stamp, struct keyring *ret)
 {
+    return keyring_unpack_like(&(struct keyring){ 0 }, bytes, stamp, ret);
+}
+
+bool
+keyring_unpack_like(const struct keyring *own, struct slice bytes, usec_t stamp,
+                    struct keyring *ret)
+{
     struct keyring r = { .stamp = stamp };
 
+    memcpy(r.tenant, own->tenant, sizeof r.tenant);
     if (bytes.len == 0 || bytes.len % KEYRING_KEY != 0) {
         return false;
     }

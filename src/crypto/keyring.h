@@ -7,6 +7,10 @@
  *
  * Text format (the cluster_keys file): one key per line, 32 bytes in base64; "stamp" and a number;
  * blank lines; comments from "#".  A key's id is derived from its bytes and is not secret.
+ *
+ * A tenant's keyring is derived from the cluster's, and its text has "tenant" and the
+ * percent-encoded name before the keys.  Each key is the id of the cluster's key, followed by 24
+ * bytes of that key's HMAC of the name.  So both rings have the same ids and the same digest.
  */
 #pragma once
 #include "base/buf.h"
@@ -19,6 +23,8 @@
 #define KEYRING_MAX 8  /* keys */
 #define KEYRING_KEY 32 /* bytes per key */
 
+#define KEYRING_TENANT_MAX 250 /* bytes of a name */
+
 struct keyring_key {
     uint64_t id;
     uint8_t  bytes[KEYRING_KEY];
@@ -29,6 +35,7 @@ struct keyring {
     usec_t             stamp; /* time of the last change; 0: the file was written by hand */
     unsigned           count;
     struct keyring_key key[KEYRING_MAX];
+    char               tenant[KEYRING_TENANT_MAX + 1]; /* empty: these are the cluster's keys */
 };
 
 enum keyring_change { KEYRING_NOTHING, KEYRING_INSTALL, KEYRING_USE, KEYRING_REMOVE };
@@ -40,6 +47,9 @@ uint64_t keyring_id(const uint8_t bytes[KEYRING_KEY]);
 const struct keyring_key *keyring_find(const struct keyring *r, uint64_t id);
 /* Returns a digest of the keys and their order, without the stamp; 0 if empty. */
 uint32_t keyring_digest(const struct keyring *r);
+
+/* Derives a tenant's keyring.  False if r is a tenant's, or if the name is empty or too long. */
+MUST_CHECK bool keyring_derive(const struct keyring *r, const char *tenant, struct keyring *ret);
 
 /* Each change sets the stamp to max(now, stamp + 1). */
 /* Appends a key.  ERR_INUSE: duplicate; ERR_RANGE: the keyring is full. */
@@ -64,3 +74,6 @@ MUST_CHECK bool keyring_print(const struct keyring *r, struct buf *out);
 size_t keyring_pack(const struct keyring *r, char out[KEYRING_PACKED_MAX]);
 /* False if there are no keys, too many, or duplicates; *ret is unchanged. */
 MUST_CHECK bool keyring_unpack(struct slice bytes, usec_t stamp, struct keyring *ret);
+/* The same for keys of the kind that own has: the cluster's, or those of its tenant. */
+MUST_CHECK bool keyring_unpack_like(const struct keyring *own, struct slice bytes, usec_t stamp,
+                                    struct keyring *ret);

@@ -238,7 +238,7 @@ keys_hear(struct gateway *g, const struct gateway_state *s)
     struct keyring ring;
 
     if (g->keys.count > 0 && s->keys_stamp >= g->keys.stamp && s->keys_stamp != 0 &&
-        keyring_unpack(s->keys, s->keys_stamp, &ring) &&
+        keyring_unpack_like(&g->keys, s->keys, s->keys_stamp, &ring) &&
         keyring_digest(&ring) != g->config.self.keys) {
         keys_use(g, &ring);
     }

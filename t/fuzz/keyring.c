@@ -15,10 +15,10 @@ ring_check(const struct keyring *r)
 {
     assert(r->count >= 1 && r->count <= KEYRING_MAX && r->stamp >= 0);
     for (unsigned i = 0; i < r->count; i++) {
-        assert(r->key[i].id == keyring_id(r->key[i].bytes));
+        assert(r->tenant[0] != '\0' || r->key[i].id == keyring_id(r->key[i].bytes));
         assert(keyring_find(r, r->key[i].id) == &r->key[i]); /* no key is there twice */
     }
-    assert(keyring_digest(r) != 0);
+    assert(keyring_digest(r) != 0 && memchr(r->tenant, '\0', sizeof r->tenant) != NULL);
 }
 
 static void
@@ -33,11 +33,30 @@ round_check(const struct keyring *r)
     assert(keyring_parse(slice_of(text.ptr, text.len), &again, &d) == ERR_OK);
     assert(again.stamp == r->stamp && again.count == r->count);
     assert(memcmp(again.key, r->key, r->count * sizeof r->key[0]) == 0);
+    assert(strcmp(again.tenant, r->tenant) == 0);
     buf_free(&text);
     again = (struct keyring){ 0 };
-    assert(keyring_unpack(slice_of(packed, keyring_pack(r, packed)), r->stamp, &again));
+    assert(keyring_unpack_like(r, slice_of(packed, keyring_pack(r, packed)), r->stamp, &again));
     assert(again.stamp == r->stamp && again.count == r->count);
     assert(memcmp(again.key, r->key, r->count * sizeof r->key[0]) == 0);
+}
+
+/* Any name that a handshake may claim gives a ring with the same ids and other keys. */
+static void
+derived_check(const struct keyring *r, const uint8_t *bytes, size_t len)
+{
+    char name[KEYRING_TENANT_MAX + 2] = "";
+    struct keyring derived;
+
+    memcpy(name, bytes, len < sizeof name ? len : sizeof name - 1);
+    if (!keyring_derive(r, name, &derived)) {
+        assert(r->tenant[0] != '\0' || name[0] == '\0' || strlen(name) > KEYRING_TENANT_MAX);
+        return;
+    }
+    assert(keyring_digest(&derived) == keyring_digest(r) && strcmp(derived.tenant, name) == 0);
+    assert(memcmp(derived.key[0].bytes, r->key[0].bytes, KEYRING_KEY) != 0);
+    ring_check(&derived);
+    round_check(&derived);
 }
 
 /* Uses the last key, takes away the one that was first, and adds one that may be there. */
@@ -81,6 +100,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     memcpy(key, bytes, len < sizeof key ? len : sizeof key);
     ring_check(&r);
     round_check(&r);
+    derived_check(&r, bytes, len);
     changes_check(r, key);
     return 0;
 }

@@ -43,7 +43,8 @@ def keys_in(path):
     """The keys of a file, the one that seals first."""
     with open(path, encoding="ascii") as lines:
         words = [line.partition("#")[0].strip() for line in lines]
-    return [base64.b64decode(word) for word in words if word and not word.startswith("stamp")]
+    return [base64.b64decode(word) for word in words
+            if word and not word.startswith(("stamp ", "tenant "))]
 
 
 def key_id(key):

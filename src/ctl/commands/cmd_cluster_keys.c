@@ -23,9 +23,10 @@
 #define SAY_AFTER (2 * USEC_PER_SEC) /* delay before lagging members are reported */
 #define ID_MAX    17 /* bytes of an id, with its NUL */
 #define PLACE_MAX 300 /* bytes of HOST:PORT */
+#define FILE_MAX  8192 /* bytes of a key file */
 #define BEHIND_MAX (PLACE_MAX + 60)
 
-/* -- a file for a new cluster ------------------------------------------------------------------ */
+/* -- key files --------------------------------------------------------------------------------- */
 
 /* Writes to a new file with mode 0600, or to standard output if name is NULL. */
 static err_t
@@ -42,11 +43,21 @@ file_make(const char *name, struct slice text, struct err_detail *d)
 }
 
 static err_t
+ring_write(const struct keyring *ring, const char *name, struct err_detail *d)
+{
+    struct buf text = { 0 };
+    err_t e = keyring_print(ring, &text) ? file_make(name, slice_of(text.ptr, text.len), d)
+                                         : err_set(d, ERR_NOMEM, "out of memory for a key");
+
+    buf_free(&text);
+    return e;
+}
+
+static err_t
 keys_new(const char *name, struct err_detail *d)
 {
     struct keyring ring = { 0 };
     uint8_t bytes[KEYRING_KEY];
-    struct buf text = { 0 };
     err_t e;
 
     if (getrandom(bytes, sizeof bytes, 0) != sizeof bytes) {
@@ -54,12 +65,34 @@ keys_new(const char *name, struct err_detail *d)
     }
     e = keyring_install(&ring, bytes, 0);
     ring.stamp = 0; /* a cluster's existing keyring takes precedence */
-    if (!e && !keyring_print(&ring, &text)) {
-        e = err_set(d, ERR_NOMEM, "out of memory for a key");
+    return e ? e : ring_write(&ring, name, d);
+}
+
+/* Derives a tenant's keys from the cluster's in the file `from`. */
+static err_t
+keys_derive(const char *tenant, const char *from, const char *name, struct err_detail *d)
+{
+    struct keyring ring, derived;
+    struct err_detail why;
+    char text[FILE_MAX];
+    FILE *f = fopen(from, "re");
+
+    if (!f) {
+        return err_set(d, ERR_IO, "%s: %s", from, strerror(errno));
     }
-    e = e ? e : file_make(name, slice_of(text.ptr, text.len), d);
-    buf_free(&text);
-    return e;
+    size_t len = fread(text, 1, sizeof text, f);
+
+    (void)fclose(f);
+    if (keyring_parse(slice_of(text, len), &ring, &why)) {
+        return err_set(d, ERR_INVALID, "%.100s: %.100s", from, why.text);
+    }
+    if (ring.tenant[0] != '\0') {
+        return err_set(d, ERR_INVALID, "%s has a tenant's keys; name the file of a node", from);
+    }
+    if (!keyring_derive(&ring, tenant, &derived)) {
+        return err_set(d, ERR_INVALID, "a tenant's name has 1 to %d bytes", KEYRING_TENANT_MAX);
+    }
+    return ring_write(&derived, name, d);
 }
 
 /* -- the cluster's keyring --------------------------------------------------------------------- */
@@ -328,10 +361,14 @@ cmd_cluster_keys_run(struct subcommand_call *c, enum subcommand_exit *ret, struc
     if (strcmp(what, "new") == 0 && c->argc <= 2) {
         return keys_new(word, d);
     }
+    if (strcmp(what, "tenant") == 0 && (c->argc == 3 || c->argc == 4)) {
+        return keys_derive(word, c->argv[2], c->argc > 3 ? c->argv[3] : NULL, d);
+    }
     if (c->argc != 1 + names || !(names || strcmp(what, "list") == 0 ||
                                   strcmp(what, "install") == 0 || strcmp(what, "rotate") == 0)) {
         return err_set(d, ERR_INVALID,
-                       "expected keys list, new [FILE], install, use ID, remove ID or rotate");
+                       "expected keys list, new [FILE], tenant NAME CLUSTER_KEYS [FILE], install, "
+                       "use ID, remove ID or rotate");
     }
     e = names ? server_request_check(word, "a key ID", d) : ERR_OK;
     e = e ? e : text_client_reopen(&c->link, d);

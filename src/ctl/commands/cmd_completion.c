@@ -20,7 +20,7 @@ cmd_completion_words(enum subcommand_words kind)
     case WORDS_SHELLS:
         return "bash zsh";
     case WORDS_KEYS:
-        return "list new install use remove rotate";
+        return "list new tenant install use remove rotate";
     case WORDS_ANY:
     case WORDS_NODE:
     case WORDS_FILE:

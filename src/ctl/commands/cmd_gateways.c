@@ -19,6 +19,7 @@ static const struct text_table_column columns[] = {
     { "ADDRESS", "address", TEXT_TABLE_TEXT, .spare = 2 },
     { "ZONE", "zone", TEXT_TABLE_TEXT, .spare = 4, .usual = "-" },
     { "VERSION", "magpie_version", TEXT_TABLE_TEXT, .spare = 3 },
+    { "TENANT KEY", "tenant", TEXT_TABLE_TEXT, .usual = "-" },
     { "UP", "uptime", TEXT_TABLE_SECONDS, .spare = 5 },
     { "CLIENTS", "connections", .kind = TEXT_TABLE_NUMBER },
     { "COMMANDS/S", "command_rate", .kind = TEXT_TABLE_NUMBER },

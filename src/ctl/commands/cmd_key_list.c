@@ -200,6 +200,9 @@ cmd_key_list_run(struct subcommand_call *c, enum subcommand_exit *ret, struct er
             return cmd_cluster_keys_run(c, ret, d);
         }
     }
+    if (c->argc > 1 && strcmp(word, "tenant") == 0) { /* alone, it is a prefix */
+        return cmd_cluster_keys_run(c, ret, d);
+    }
     if (c->argc > 1) {
         return err_set(d, ERR_INVALID, "keys takes one prefix; quote a \"*\" from the shell");
     }

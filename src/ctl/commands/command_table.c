@@ -114,8 +114,8 @@ const struct subcommand command_table_rows[] = {
     { "remove-node", "Cluster", 1, 1, 0, true, WORDS_NODE, " NODE",
       "drain a node that is alive, or forget a dead one; NODE: its name or HOST:PORT",
       cmd_demo_remove },
-    { "cluster-keys", "Cluster", 1, 2, SUBCOMMAND_WAIT, true, WORDS_KEYS,
-      " list|new|install|use|remove|rotate [ID|FILE]", "manage the cluster's encryption keys",
+    { "cluster-keys", "Cluster", 1, 4, SUBCOMMAND_WAIT, true, WORDS_KEYS,
+      " list|new|tenant|install|use|remove|rotate [ARG...]", "manage the cluster's encryption keys",
       cmd_cluster_keys_run },
 
     { "config", "Settings", 1, INT_MAX, SUBCOMMAND_ALL, true, WORDS_FILE,
