@@ -103,9 +103,10 @@ peer_read_hello(const char in[PEER_HELLO], struct peer_hello *ret)
     take(&t, &ret->from, sizeof ret->from);
     take(&t, &ret->nonce, sizeof ret->nonce);
     ret->features = ret->target = 0;
+    ret->tenant = NULL;
     take(&t, purpose == PEER_RELAY ? &ret->target : &ret->features, sizeof ret->features);
     if (memcmp(magic, hello_magic, sizeof magic) != 0 || purpose < PEER_DATA ||
-        purpose > PEER_ECHO || verdict > PEER_KEY ||
+        purpose > PEER_ECHO || verdict > PEER_TENANT ||
         (ret->from == 0 && verdict < PEER_PLAIN)) {
         return false;
     }
@@ -119,7 +120,7 @@ peer_read_hello(const char in[PEER_HELLO], struct peer_hello *ret)
 #define CHECKED (PEER_HEADER - sizeof(uint32_t)) /* bytes in front of the check */
 
 static const uint8_t levels[] = {
-#define FRAME(name, number, needs, serve, receive) [number] = (needs),
+#define FRAME(name, number, needs, ...) [number] = (needs),
 #include "proto/peer_frames.def"
 };
 

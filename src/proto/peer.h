@@ -78,6 +78,9 @@
  *             frame.  It follows the PONG if the gateway has another state.  After a PING with
  *             WATCH, it also follows each change
  *
+ * A gateway with a tenant's key may send only the frames that peer_frames.def opens to it, and its
+ * commands have that tenant's rights (node/command/tenant_link.h).
+ *
  * The initiator numbers COMMANDS, RECORDS and RESYNCs in one sequence.  Replies may arrive out of
  * order and are matched by id.  No allocation; all parsers check lengths first.
  */
@@ -117,6 +120,7 @@ enum peer_verdict {
     PEER_SELF,    /* the node connected to itself */
     PEER_PLAIN,   /* encryption is required; the reply does not identify the node */
     PEER_KEY,     /* the initiator proved no cluster key; likewise */
+    PEER_TENANT,  /* it proved the key of a tenant that no pool names; likewise */
 };
 
 struct peer_hello {
@@ -129,6 +133,8 @@ struct peer_hello {
     uint64_t          nonce;     /* identifies the process run */
     uint64_t          features;
     node_id           target;    /* RELAY: that member; it is sent in place of the features */
+    const char       *tenant;    /* not sent: the acceptor sets it if the initiator has proved a
+                                    tenant's key; else NULL.  Valid as long as the channel */
 };
 /* "MAGPIE" and a NUL, format, ...; always PEER_HELLO bytes. */
 void peer_write_hello(const struct peer_hello *h, char out[PEER_HELLO]);
@@ -143,7 +149,7 @@ bool peer_read_hello(const char in[PEER_HELLO], struct peer_hello *ret);
 #define PEER_INLINE_MAX (48u << 10) /* bytes of an inline value; longer ones are sent in PARTs */
 
 enum peer_type {
-#define FRAME(name, number, feature, serve, receive) PEER_##name = (number),
+#define FRAME(name, number, ...) PEER_##name = (number),
 #include "proto/peer_frames.def"
 };
 /* True if the member's release knows the type. */

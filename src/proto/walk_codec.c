@@ -74,6 +74,22 @@ walk_codec_read_step(struct slice in, struct walk_step *ret)
            text_read(ret);
 }
 
+bool
+walk_codec_read_claim(struct slice *in, struct slice *ret_line, struct slice *ret_prefix)
+{
+    const char *end = in->len > 0 ? memchr(in->ptr, '\r', in->len) : NULL;
+    struct slice rest = slice_from(*in, end ? (size_t)(end - in->ptr) : in->len);
+    size_t len = rest.len > 2 ? (uint8_t)rest.ptr[2] : 0;
+
+    if (rest.len < 3 + len || len > KEY_MAX) {
+        return false;
+    }
+    *ret_line = slice_of(in->ptr, in->len - rest.len);
+    *ret_prefix = slice_of(rest.ptr + 3, len);
+    *in = slice_from(rest, 3 + len);
+    return true;
+}
+
 void
 walk_codec_write_result(const struct walk_result *result, char out[WALK_CODEC_RESULT_HEAD])
 {

@@ -15,6 +15,11 @@
  *
  *     id u32 . is_flush u8 . is_last u8 . due u64 . entries u64...
  *
+ * A gateway with a tenant's key puts a claim before each step, from which the node computes the
+ * scope itself. That is the line of tenant_write_act_as(), and the prefix of a scope:
+ *
+ *     line . length u8 . prefix
+ *
  * A fate takes the place of the only key of a result.
  *
  * No allocation; the parsers check lengths first. Tested in t/unit/proto/walk_codec.c and
@@ -94,6 +99,8 @@ struct walk_result {
 size_t walk_codec_write_step(const struct walk_step *step, char out[WALK_CODEC_STEP_MAX]);
 /* Returns false if it is malformed. *ret points into in. */
 bool walk_codec_read_step(struct slice in, struct walk_step *ret);
+/* Takes the claim off the front of *in; *ret_line lacks its end. False if it is malformed. */
+bool walk_codec_read_claim(struct slice *in, struct slice *ret_line, struct slice *ret_prefix);
 /* The keys are not written; they follow. */
 void walk_codec_write_result(const struct walk_result *result, char out[WALK_CODEC_RESULT_HEAD]);
 /* Returns false if it is malformed. *ret points into in. */

@@ -114,6 +114,7 @@ struct settings {
     unsigned char given[SETTINGS]; /* enum settings_source: nonzero if set explicitly */
     bool chosen[SETTINGS];         /* set, and not to a default that is a word (NOMINAL) */
     struct settings_machine machine; /* the caller sets it right after the defaults */
+    bool has_tenant_key;    /* cluster_keys has the keys of the setting tenant; set by the daemon */
     const char *pools_text; /* what pools_file holds, from pools_file_normalize(); NULL: none */
     /* Set only in the settings of a node: settings_cluster_publish(). */
     const char *new_levels; /* replaces write_levels, which other threads may read */

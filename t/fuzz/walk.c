@@ -19,8 +19,11 @@ messages_check(struct slice in)
     struct walk_result result;
     struct walk_step step;
     struct key_fate fate;
-    struct slice key;
+    struct slice key, line, rest = in;
 
+    if (walk_codec_read_claim(&rest, &line, &key)) {
+        assert(key.len <= KEY_MAX && line.len + 3 + key.len + rest.len == in.len);
+    }
     if (walk_codec_read_fate(in, &fate)) {
         walk_codec_write_fate(&fate, out);
         assert(fate.kind < KEY_FATE_KINDS && memcmp(out + 3, in.ptr + 3, WALK_CODEC_FATE - 3) == 0);

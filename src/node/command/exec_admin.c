@@ -6,9 +6,10 @@
 #include "config.h"
 
 #include "encoding/tokenize.h"
-#include "encoding/uri.h"
 #include "node/auth/login_check.h"
+#include "node/auth/refusal.h"
 #include "node/command/exec_impl.h"
+#include "node/command/tenant_link.h"
 #include "node/core/tenant.h"
 #include "node/replication/quorum.h"
 #include "node/stats/stats.h"
@@ -17,6 +18,7 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #ifdef MAGPIE_DEBUG
 #include "base/num.h"
@@ -195,20 +197,19 @@ void
 exec_act_as(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct client *d = x->client;
-    char name[2][AUTH_LINE_MAX];
-    size_t len[2] = { 0, 0 };
-    struct words words;
+    bool is_open = d->accepts == SESSION_TRUSTED && (!d->tenant || d->key_tenant);
+    struct tenant *tenant = is_open ? tenant_link_act_as(d, c->args) : NULL;
 
-    words_split(c->args, &words);
-    r->code = RPL_ERROR;
-    if (d->accepts == SESSION_TRUSTED && !d->tenant && words.count > 0 &&
-        uri_decode(words.word[0], name[0], sizeof name[0], &len[0]) &&
-        uri_decode(words.word[1], name[1], sizeof name[1], &len[1])) {
-        /* The sender awaits the reply, because the rest of this batch is admitted already. */
-        d->tenant =
-            tenant_new(x->worker->node, slice_of(name[1], len[1]), slice_of(name[0], len[0]));
-        r->code = d->tenant ? RPL_OK : RPL_NO_MEMORY;
+    if (!tenant) {
+        r->code = tenant_follow(d->tenant) ? refusal_count(d, "act_as", SLICE("")) : RPL_ERROR;
+        return;
     }
+    /* The sender awaits the reply, because the rest of this batch is admitted already. */
+    free(d->tenant);
+    free(d->key_tenant);
+    d->tenant = tenant;
+    d->key_tenant = NULL; /* it works once */
+    r->code = RPL_OK;
 }
 
 void

@@ -74,7 +74,8 @@ static bool
 gateway_next_behind(const struct worker *w, size_t *cursor, struct gateway_row *ret)
 {
     while (w->view && gateway_table_next(w->node->gateways, cursor, ret)) {
-        if (ret->report.keys != w->view->node[w->view->self].info.keys) {
+        if (gateway_table_is_behind(ret, w->view->node[w->view->self].info.keys,
+                                    w->now - w->node->keys.changed_at)) {
             return true;
         }
     }

@@ -10,6 +10,7 @@
 #include "node/auth/refusal.h"
 #include "node/command/exec_impl.h"
 #include "node/command/key_walk.h"
+#include "node/command/tenant_link.h"
 #include "node/command/walk_step.h"
 #include "node/core/tenant.h"
 #include "proto/key_namespace.h"
@@ -117,7 +118,7 @@ walk_begin_as(struct exec_ctx *x, const struct tenant *tenant, const struct key_
 
         if (tenant) {
             walk->rights = tenant->table;
-            walk->tenant = (uint16_t)(store_hash(tenant->limit[0].as->name) % UINT16_MAX + 1);
+            walk->tenant = tenant_link_number(tenant->limit[0].as->name);
         }
         if (!is_plain && walk->kind == KEY_WALK_DRY_RUN) {
             count_by_listing(walk);
@@ -260,11 +261,15 @@ exec_walk_step(struct exec_ctx *x, const struct command *c, struct reply *r)
     struct walk_result result;
     struct walk_step step;
 
-    if (!walk_codec_read_step(c->value, &step)) {
-        r->code = RPL_BAD_FORMAT;
+    if (x->client->key_tenant) {
+        r->code = tenant_link_read_step(x->client, c->value, &step);
+    } else {
+        r->code = walk_codec_read_step(c->value, &step) ? RPL_OK : RPL_BAD_FORMAT;
+    }
+    if (r->code != RPL_OK) {
         return;
     }
-    result = walk_step_run(w, &step);
+    result = walk_step_run(w, &step, tenant_follow(x->client->tenant));
     if (w->blob.len == 0) {
         r->code = RPL_NO_MEMORY;
         return;

@@ -1,5 +1,6 @@
 #include "node/command/walk_step.h"
 #include "encoding/glob.h"
+#include "node/core/tenant.h"
 #include "node/core/worker.h"
 #include "node/replication/prefix_sync.h"
 #include "node/replication/quorum.h"
@@ -14,6 +15,7 @@
 #define BUCKET_WORK   50u
 #define KEY_WORK      200u
 #define SWEEP_BUCKETS 48u
+#define TENANT_AHEAD  (100 * USEC_PER_MSEC) /* by which a tenant may move the version clock */
 
 static_assert(WALK_CODEC_BUCKET_BITS == STORE_CURSOR_BUCKET_BITS, "cursors are compacted by it");
 
@@ -21,6 +23,7 @@ static_assert(WALK_CODEC_BUCKET_BITS == STORE_CURSOR_BUCKET_BITS, "cursors are c
 struct listing {
     struct worker *w;
     const struct walk_step *step;
+    const struct tenant *sender;
     size_t work;
     uint32_t count;
     bool is_full; /* a key has found no room */
@@ -32,9 +35,10 @@ key_matches(struct listing *l, struct slice key)
     struct slice text = l->step->text;
 
     if (l->step->action == WALK_LIST) {
-        return glob_match(text, key, &l->work);
+        return tenant_reads(l->sender, key) && glob_match(text, key, &l->work);
     }
-    return key.len >= text.len && memcmp(key.ptr, text.ptr, text.len) == 0;
+    return key.len >= text.len && memcmp(key.ptr, text.ptr, text.len) == 0 &&
+           tenant_reads(l->sender, key);
 }
 
 /* True if a get of the key would come to this node, and find the record. */
@@ -82,10 +86,11 @@ listing_add(void *arg, const struct store_record *r, uint8_t class_id)
 
 /* Visits whole buckets. A bucket is left to the next step if its keys do not fit. */
 static enum walk_status
-step_list(struct worker *w, const struct walk_step *step, struct walk_result *ret)
+step_list(struct worker *w, const struct walk_step *step, const struct tenant *sender,
+          struct walk_result *ret)
 {
     unsigned kinds = (w->unverified ? STORE_ANY : STORE_VERIFIED) | STORE_NO_VALUES;
-    struct listing l = { .w = w, .step = step };
+    struct listing l = { .w = w, .step = step, .sender = sender };
     bool is_done = false;
 
     while (!is_done && l.work < STEP_WORK &&
@@ -170,11 +175,19 @@ scope_extend(struct worker *w, const struct walk_step *step, struct walk_result 
     return store_has_scope(w->node->store, step->scope.id) ? WALK_DONE : WALK_NO_RULES;
 }
 
+static bool
+step_has_room(struct store *s, const struct walk_step *step, const struct removal_note *note)
+{
+    return step->has_scope ? store_has_room_for_scope(s, step->scope.id, step->scope.is_flush)
+                           : store_has_room_for_prefix(s, step->text, note->touches);
+}
+
 static enum walk_status
-step_execute(struct worker *w, const struct walk_step *step, struct walk_result *ret)
+step_execute(struct worker *w, const struct walk_step *step, const struct tenant *sender,
+             struct walk_result *ret)
 {
     if (step->action <= WALK_COUNT) {
-        return step_list(w, step, ret);
+        return step_list(w, step, sender, ret);
     }
     if (step->action == WALK_EXPLAIN) {
         struct key_fate fate = store_explain(w->ctx, step->text);
@@ -196,14 +209,17 @@ step_execute(struct worker *w, const struct walk_step *step, struct walk_result 
     if (step->version > store_version_limit(w->ctx)) {
         return WALK_CLOCK;
     }
+    /* The version may be that of a node whose clock is ahead. This clock then catches up. */
+    if (sender && step->version > store_version_at(w->node->store, w->now + TENANT_AHEAD) &&
+        step->version > store_flush_stamp(w->ctx, 0)) {
+        return WALK_LATER;
+    }
     if (step->action == WALK_STAMP) {
-        struct store *s = w->node->store;
-        bool has_room = step->has_scope
-                            ? store_has_room_for_scope(s, step->scope.id, step->scope.is_flush)
-                            : store_has_room_for_prefix(s, step->text, note.touches);
-
         ret->version = store_flush_stamp(w->ctx, 0);
-        return has_room ? WALK_DONE : WALK_NO_RULES;
+        return step_has_room(w->node->store, step, &note) ? WALK_DONE : WALK_NO_RULES;
+    }
+    if (sender && !step_has_room(w->node->store, step, &note)) { /* it may have skipped that */
+        return WALK_NO_RULES;
     }
     enum walk_status status = step->has_scope ? scope_extend(w, step, ret) : WALK_DONE;
 
@@ -214,7 +230,7 @@ step_execute(struct worker *w, const struct walk_step *step, struct walk_result 
 }
 
 struct walk_result
-walk_step_run(struct worker *w, const struct walk_step *step)
+walk_step_run(struct worker *w, const struct walk_step *step, const struct tenant *sender)
 {
     struct walk_result result = { .status = step_admit(w, step), .cursor = step->cursor };
 
@@ -224,7 +240,7 @@ walk_step_run(struct worker *w, const struct walk_step *step)
     }
     w->blob.len = WALK_CODEC_RESULT_HEAD;
     if (result.status == WALK_MORE) {
-        result.status = step_execute(w, step, &result);
+        result.status = step_execute(w, step, sender, &result);
     }
     result.percent = (uint8_t)store_scan_percent(w->node->store, result.cursor);
     result.keys = slice_from(slice_of(w->blob.ptr, w->blob.len), WALK_CODEC_RESULT_HEAD);

@@ -9,7 +9,10 @@
 #pragma once
 #include "proto/walk_codec.h"
 
+struct tenant;
 struct worker;
 
-/* Returns the result. Its keys are in w->blob, behind room for the head of an encoded result. */
-struct walk_result walk_step_run(struct worker *w, const struct walk_step *step);
+/* Returns the result. Its keys are in w->blob, behind room for the head of an encoded result.
+ * sender is NULL unless the step has passed tenant_link_read_step(). */
+struct walk_result walk_step_run(struct worker *w, const struct walk_step *step,
+                                 const struct tenant *sender);

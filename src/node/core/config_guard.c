@@ -105,7 +105,8 @@ config_guard_check_peers(const struct view *v, struct gateway_table *gateways,
         }
     }
     for (size_t at = 0; gateway_table_next(gateways, &at, &row);) {
-        if (row.report.keys != v->node[v->self].info.keys) {
+        /* A gateway that has proved a tenant's key encrypts already. */
+        if (row.tenant[0] == '\0' && row.report.keys != v->node[v->self].info.keys) {
             return peer_refuse("gateway", row.report.name, d);
         }
     }

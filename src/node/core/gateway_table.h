@@ -5,6 +5,7 @@
  */
 #pragma once
 #include "base/clock.h"
+#include "crypto/keyring.h"
 #include "types/app_report.h"
 #include "types/client_addr.h"
 #include "types/gateway_report.h"
@@ -12,6 +13,7 @@
 #include <stddef.h>
 
 #define GATEWAY_TABLE_SILENT (15 * USEC_PER_SEC) /* an older report is out of date */
+#define GATEWAY_TABLE_GRACE  (10 * USEC_PER_SEC) /* for a tenant's gateway to fetch new keys */
 
 struct gateway_row {
     void *link; /* reserved for base/row_table.h */
@@ -21,9 +23,18 @@ struct gateway_row {
     struct gateway_report report;
     bool reports_apps;    /* false for an older release */
     bool is_unrestricted; /* tenant_is_bypassed() there */
+    char tenant[KEYRING_TENANT_MAX + 1]; /* whose key it has proved; empty: no tenant's */
     struct app_clients clients;
     struct app_findings findings;
 };
+
+/* True if a rotation has to wait for the gateway. digest and age are those of this node's keys. A
+ * tenant's gateway counts only for a while, because its report may be false. */
+static inline bool
+gateway_table_is_behind(const struct gateway_row *row, uint32_t digest, usec_t age)
+{
+    return row->report.keys != digest && (row->tenant[0] == '\0' || age < GATEWAY_TABLE_GRACE);
+}
 
 struct gateway_table;
 

@@ -65,6 +65,7 @@ enum node_request {
 struct process_info {
     int64_t     pid;
     usec_t      start;            /* time of day */
+    uint64_t    secret;           /* random; keeps others from guessing its request ids */
     const char *event_library;    /* e.g. "libev 4.33" */
     const char *commit, *build_id; /* NULL: unknown */
     struct crash_times crashes;   /* of its predecessors; set before the workers start */
@@ -87,6 +88,7 @@ struct node_keys {
     _Atomic uint64_t id[KEYRING_MAX]; /* the first encrypts; 0 ends the list */
     _Atomic int      asked;           /* enum keyring_change, or NODE_KEYS_ASKING */
     _Atomic uint64_t asked_id;        /* the key to change; written before asked */
+    _Atomic(usec_t)  changed_at;      /* when id[] was last set */
 };
 #define NODE_KEYS_ASKING (-1) /* a worker is writing a request */
 

@@ -1,5 +1,6 @@
 #include "node/core/pool_report.h"
 #include "base/hash.h"
+#include "node/core/tenant.h"
 #include "node/core/worker.h"
 
 static const enum pool_count kinds[APP_POOL_COUNTS] = { POOL_NEAR_HITS, POOL_NEAR_MISSES,
@@ -44,8 +45,19 @@ pool_report_take(const struct node *n, struct pool_counts *reported, struct app_
     }
 }
 
+static bool
+pool_is_read(const struct tenant *t, const struct pools *pools, unsigned id)
+{
+    for (unsigned i = 0; t && i < pools->prefix_count; i++) {
+        if (pools->prefix[i].pool == id) {
+            return tenant_reads(t, pools->prefix[i].bytes);
+        }
+    }
+    return tenant_reads(t, SLICE(""));
+}
+
 void
-pool_report_add(struct worker *w, const struct app_report *r)
+pool_report_add(struct worker *w, const struct app_report *r, const struct tenant *sender)
 {
     const struct pools *pools = settings_pools(w->node->settings);
 
@@ -54,7 +66,9 @@ pool_report_add(struct worker *w, const struct app_report *r)
 
         for (const struct app_pool *row = r->pool; row < r->pool + r->pool_count; row++) {
             for (unsigned k = 0; row->name == name && k < APP_POOL_COUNTS; k++) {
-                pool_counts_add_many(w->pool_counts, id, kinds[k], row->count[k]);
+                if (kinds[k] == POOL_REFUSALS || pool_is_read(sender, pools, id)) {
+                    pool_counts_add_many(w->pool_counts, id, kinds[k], row->count[k]);
+                }
             }
         }
     }

@@ -353,21 +353,32 @@ step_next(const struct client *d, uint64_t cursor)
     return step;
 }
 
+/* Appends what a gateway with a tenant's key says before a step. False if out of memory. */
+static bool
+claim_write(struct client *d, struct buf *out)
+{
+    uint8_t len = d->walk->scope ? (uint8_t)d->walk->text_len : 0;
+
+    return !d->worker->node->settings->has_tenant_key ||
+           (tenant_write_act_as(tenant_follow(d->tenant), out) && buf_add(out, &len, 1) &&
+            buf_add(out, d->walk->text, len));
+}
+
 /* Returns false if the link cannot take the step now. */
 static bool
 step_send(struct client *d, struct link *l, uint64_t cursor)
 {
     struct walk_step step = step_next(d, cursor);
-    char value[WALK_CODEC_STEP_MAX];
-    struct command c = { .op = OP_WALK_STEP,
-                         .protocol = PROTO_TEXT,
-                         .has_value = true,
-                         .value_len = (uint32_t)walk_codec_write_step(&step, value) };
+    struct buf *value = &d->worker->blob;
+    struct command c = { .op = OP_WALK_STEP, .protocol = PROTO_TEXT, .has_value = true };
     char *room;
 
-    if (!l || !link_allow(l, d->worker->now)) {
+    value->len = 0;
+    if (!l || !claim_write(d, value) || !buf_reserve(value, WALK_CODEC_STEP_MAX) ||
+        !link_allow(l, d->worker->now)) {
         return false;
     }
+    c.value_len = (uint32_t)(value->len + walk_codec_write_step(&step, value->ptr + value->len));
     link_finish(l);
     room = link_room(l, d, PEER_COMMAND_MAX + c.value_len, d->worker->now);
     if (!room) {
@@ -375,7 +386,7 @@ step_send(struct client *d, struct link *l, uint64_t cursor)
     }
     size_t len = peer_write_command(&c, PEER_VALUE_HERE, room);
 
-    memcpy(room + len, value, c.value_len);
+    memcpy(room + len, value->ptr, c.value_len);
     link_add(l, len + c.value_len, NULL)->kind = REQUEST_FLUSH;
     if (step.action == WALK_APPLY) {
         near_track_deletion(l->open_frame, d);
@@ -404,7 +415,7 @@ step_take(struct client *d, uint16_t target, uint64_t cursor)
         result_take(d, v->node[target].info.id, &(struct walk_result){ .status = WALK_DONE });
     } else if (!v || target == v->self) {
         struct walk_step step = step_next(d, cursor);
-        struct walk_result result = walk_step_run(d->worker, &step);
+        struct walk_result result = walk_step_run(d->worker, &step, NULL);
 
         result_take(d, v ? v->node[target].info.id : 0, &result);
     } else if (node_is_lost(d, &v->node[target])) {

@@ -1,6 +1,7 @@
 #include "node/forward/eviction_relay.h"
 #include "encoding/uri.h"
 #include "node/core/reply_writer.h"
+#include "node/core/tenant.h"
 #include "node/peer/link_ping.h"
 
 #include <assert.h>
@@ -35,15 +36,24 @@ lines_move(struct watcher *watcher, char *out, size_t room)
 
 /* Starts the watcher if there is none. Returns the reason if that fails, else NULL. */
 static const char *
-watcher_ensure(struct worker *w, struct watcher **watcher)
+watcher_ensure(const struct client *d, struct gateway_server *s)
 {
+    const struct worker *w = d->worker;
     enum watch_added added = WATCH_ADDED;
 
     if (!w->node->settings->admin.watch_enabled) {
         return "disabled";
     }
-    if (!*watcher) {
-        added = watches_add(w->node->watches, WATCH_PRIMARY_EVICTIONS, w->index, NULL, watcher);
+    if (d->key_tenant && !s->watching) {
+        s->watching =
+            tenant_new(w->node, SLICE(""), slice_of(d->key_tenant, strlen(d->key_tenant)));
+    }
+    if (d->key_tenant && !s->watching) {
+        return "no_memory";
+    }
+    if (!s->evictions) {
+        added = watches_add(w->node->watches, WATCH_PRIMARY_EVICTIONS, w->index, s->watching,
+                            &s->evictions);
     }
     return added == WATCH_ADDED ? NULL : added == WATCH_TOO_MANY ? "too_many" : "no_memory";
 }
@@ -64,8 +74,9 @@ refusal_write(const struct worker *w, const char *reason, char *out)
 }
 
 void
-eviction_relay_serve(struct worker *w, struct gateway_server *s, bool is_wanted)
+eviction_relay_serve(const struct client *d, struct gateway_server *s, bool is_wanted)
 {
+    struct worker *w = d->worker;
     struct peer_frame f = { .type = PEER_EVENTS };
 
     if (!is_wanted) {
@@ -74,7 +85,7 @@ eviction_relay_serve(struct worker *w, struct gateway_server *s, bool is_wanted)
         s->refusal_at = 0;
         return;
     }
-    const char *refusal = watcher_ensure(w, &s->evictions);
+    const char *refusal = watcher_ensure(d, s);
 
     if (w->tx_used + PEER_HEADER + PEER_BODY_MAX + REPLY_WRITER_ROOM > WORKER_TX_BYTES) {
         return;

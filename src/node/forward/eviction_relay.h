@@ -14,8 +14,8 @@
 #define EVICTION_RELAY_LINE 1024u /* bytes of a line at most */
 
 /* A node: starts or ends s->evictions, and writes a frame with its lines, or with the reason why
- * there are none. The caller frees the last watcher with watcher_free(). */
-void eviction_relay_serve(struct worker *w, struct gateway_server *s, bool is_wanted);
+ * there are none. A tenant's gateway gets only the lines that the tenant may see. */
+void eviction_relay_serve(const struct client *d, struct gateway_server *s, bool is_wanted);
 
 /* A gateway: sends the pings that are due. */
 void eviction_relay_step(struct peers *p, usec_t now);

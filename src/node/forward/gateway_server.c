@@ -3,11 +3,15 @@
 #include "node/core/app_stats.h"
 #include "node/core/gateway_table.h"
 #include "node/core/pool_report.h"
+#include "node/core/tenant.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
 #include "node/stats/watch.h"
 #include "proto/app_codec.h"
 #include "proto/gateway_codec.h"
+
+#include <stdio.h>
+#include <stdlib.h>
 
 static void
 watch_end(struct gateway_server *s)
@@ -62,19 +66,49 @@ gateway_server_step(struct peers *p)
     }
 }
 
+/* Removes what a tenant's gateway says of nodes, of other gateways and of others' keys. */
+static void
+apps_confine(const struct tenant *t, const char *gateway, struct app_report *apps)
+{
+    unsigned delays = 0, slows = 0;
+
+    for (unsigned i = 0; i < apps->delay_count; i++) {
+        const struct app_delay *delay = &apps->delay[i];
+
+        if (delay->cause == APP_CAUSE_GATEWAY && strcmp(delay->name, gateway) == 0) {
+            apps->delay[delays++] = *delay;
+        }
+    }
+    for (unsigned i = 0; i < apps->slow_count; i++) {
+        const struct app_slow *slow = &apps->slow[i];
+
+        if (slow->key_len == 0 || tenant_reads(t, slice_of(slow->key, slow->key_len))) {
+            apps->slow[slows++] = *slow;
+        }
+    }
+    apps->delay_count = delays;
+    apps->slow_count = slows;
+}
+
 /* Takes the rest of a ping. A malformed one is only ignored: statistics must not cost a link. */
 static void
-apps_note(struct worker *w, struct slice rest, struct gateway_row *value)
+apps_note(struct client *d, struct slice rest, struct gateway_row *value)
 {
+    struct worker *w = d->worker;
+    const struct tenant *tenant = tenant_follow(d->tenant);
     struct app_report apps = { 0 };
 
     value->reports_apps = app_codec_read(rest, w->now, &apps);
     if (value->reports_apps) {
+        if (tenant) {
+            apps_confine(tenant, value->report.name, &apps);
+        }
         value->clients = apps.clients;
         value->findings = apps.findings;
         app_stats_add_report(w->node->apps, value->report.name, &apps);
-        pool_report_add(w, &apps);
+        pool_report_add(w, &apps, tenant);
     }
+    value->reports_apps |= tenant != NULL; /* it is of no older release */
 }
 
 static void
@@ -86,6 +120,7 @@ report_note(struct client *d, struct gateway_server *s, struct gateway_row *valu
 
     value->from = from ? *from : (struct conn_addr){ .kind = CONN_NONE };
     value->heard = w->now;
+    snprintf(value->tenant, sizeof value->tenant, "%s", d->key_tenant ? d->key_tenant : "");
     s->row = gateway_table_put(w->node->gateways, s->row, value);
     metric_add(&w->metrics, M_GATEWAYS, is_new && s->row);
 }
@@ -107,14 +142,14 @@ gateway_server_ping(struct client *d, struct gateway_server *s, const struct pee
                     struct slice body)
 {
     struct peers *p = d->worker->peers;
-    struct gateway_row value = { .is_unrestricted = ping->is_unrestricted };
+    struct gateway_row value = { .is_unrestricted = ping->is_unrestricted && !d->tenant };
     size_t len = gateway_codec_read(body, &value.report);
 
     if (len == 0) {
         return false;
     }
     if (ping->worker == LINK_PING_REPORTER) {
-        apps_note(d->worker, slice_from(body, len), &value);
+        apps_note(d, slice_from(body, len), &value);
         report_note(d, s, &value);
     }
     watch_end(s);
@@ -163,6 +198,7 @@ gateway_server_fini(struct worker *w, struct gateway_server *s)
 {
     watch_end(s);
     watcher_free(s->evictions);
+    free(s->watching);
     if (s->row) {
         gateway_table_close(w->node->gateways, s->row);
         metric_add(&w->metrics, M_GATEWAYS, -1);

@@ -4,6 +4,9 @@
  * A connection that is behind gets only the latest state, once it has room again. So a frozen
  * gateway costs no memory beyond its unsent replies.
  *
+ * The report of a gateway with a tenant's key may be false. So it counts only as far as it is about
+ * that gateway and that tenant's keys.
+ *
  * All calls: the worker's thread. Tested in t/unit/node/forward/gateway_server.c.
  */
 #pragma once
@@ -16,6 +19,7 @@ struct gateway_server {
     struct gateway_server *next, **at;
     struct gateway_row *row;   /* NULL unless it is the link of a gateway's first worker */
     struct watcher *evictions; /* eviction_relay.h; NULL unless the gateway asks for them */
+    struct tenant *watching;   /* owned; a copy of the connection's tenant for that, or NULL */
     usec_t refusal_at;         /* when it may be told again that it gets none */
     bool owes_state;
 };

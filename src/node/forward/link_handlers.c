@@ -126,7 +126,7 @@ on_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t n
 {
     static bool (*const handler[])(struct link *, const struct peer_frame *, struct slice,
                                    usec_t) = {
-#define FRAME(name, number, feature, serve, receive) [number] = (receive),
+#define FRAME(name, number, feature, tenants, serve, receive) [number] = (receive),
 #include "proto/peer_frames.def"
     };
 

@@ -1,6 +1,7 @@
 #include "node/forward/peer_server.h"
 #include "cluster/view.h"
 #include "node/command/exec_owned.h"
+#include "node/command/tenant_link.h"
 #include "node/core/reply_writer.h"
 #include "node/flash/flash_reply.h"
 #include "node/forward/admit.h"
@@ -147,7 +148,7 @@ struct served {
 };
 
 /* Parses the commands into the batch and prefetches their buckets. Returns false if malformed. */
-static bool
+static inline __attribute__((always_inline)) bool
 serve_parse(struct worker *w, const struct peer_frame *f, struct slice body,
             struct served ret[BATCH_MAX])
 {
@@ -179,7 +180,7 @@ frame_has_expired(const struct worker *w, const struct peer_frame *f, usec_t hea
 }
 
 /* Answers or parks the next command of the frame. Returns false if the link has to wait. */
-static inline bool
+static inline __attribute__((always_inline)) bool
 serve_admitted(struct peer_answers *a, struct command *c, const struct served *e,
                struct admission admission)
 {
@@ -215,6 +216,23 @@ serve_admitted(struct peer_answers *a, struct command *c, const struct served *e
     return true;
 }
 
+/* Answers the i-th command of a tenant's gateway, and returns true, if it has no right to it. */
+static __attribute__((noinline)) bool
+serve_refused(struct peer_answers *a, unsigned i, struct command *c)
+{
+    struct reply r = { .code = tenant_link_admit(a->d, c) };
+
+    if (r.code == RPL_OK) {
+        return false;
+    }
+    if (exec_owned_is_failed_get(c, &r)) {
+        peer_answers_refuse(a, i, PEER_EXPIRED, 0);
+    } else {
+        peer_answers_put(a, i, c, &r);
+    }
+    return true;
+}
+
 /* Executes the next parked command. Returns SERVE_FULL if it has to wait. */
 static enum serve_end
 serve_parked_command(struct client *d, const struct peer_parked_input *p)
@@ -240,7 +258,7 @@ serve_parked_command(struct client *d, const struct peer_parked_input *p)
         peer_answers_redirect(&a, from->index, admission.node);
     } else if (peer_parked_waits(d, list, &c)) {
         return SERVE_GO;
-    } else {
+    } else if (!d->tenant || !serve_refused(&a, from->index, &c)) {
         serve_command(&a, from->index, &c, value, from->heard);
     }
     peer_answers_end(&a);
@@ -248,17 +266,18 @@ serve_parked_command(struct client *d, const struct peer_parked_input *p)
     return SERVE_GO;
 }
 
-/* Executes a frame of commands, or what is left of it. */
-static enum serve_end
-serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
+/* Executes a frame of commands, or what is left of it. Inlined, so that only tenants pay for their
+ * rights. */
+static inline __attribute__((always_inline)) enum serve_end
+serve_batch(struct client *d, const struct peer_frame *f, struct slice body, const bool is_tenant)
 {
     struct worker *w = d->worker;
     struct peer_server *s = d->serve;
     struct peer_answers a = { .d = d, .asked = f, .allowance = s->allowance };
     struct served served[BATCH_MAX];
     /* With the same ring, the sender has found the primary already. */
-    uint16_t route = w->view && f->ring == w->view->ring_digest && view_is_serving(w->view) &&
-                             !worker_is_blocked(w) && !w->uses_quorum
+    uint16_t route = !is_tenant && w->view && f->ring == w->view->ring_digest &&
+                             view_is_serving(w->view) && !worker_is_blocked(w) && !w->uses_quorum
                          ? ROUTE_HERE
                          : ROUTE_UNKNOWN;
 
@@ -279,7 +298,8 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
 
         if (!reply_writer_has_room(w, &d->out) || s->bulk.bytes > BULK_MAX ||
             admission.verdict == ADMIT_BLOCK || !time_slice_admit(&w->time_slice, c->op) ||
-            !serve_admitted(&a, c, &served[s->executed], admission)) {
+            !((is_tenant && serve_refused(&a, s->executed, c)) ||
+              serve_admitted(&a, c, &served[s->executed], admission))) {
             peer_answers_end(&a);
             s->allowance = a.allowance;
             return SERVE_FULL;
@@ -288,6 +308,18 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
     peer_answers_end(&a);
     s->executed = 0;
     return SERVE_GO;
+}
+
+static enum serve_end
+serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
+{
+    return serve_batch(d, f, body, false);
+}
+
+static enum serve_end
+serve_tenant_commands(struct client *d, const struct peer_frame *f, struct slice body)
+{
+    return serve_batch(d, f, body, true);
 }
 
 /* -- chunks and records ------------------------------------------------------------------------ */
@@ -419,11 +451,18 @@ serve_dispatch(struct client *d, const struct peer_frame *f, struct slice body)
 {
     static enum serve_end (*const handler[])(struct client *, const struct peer_frame *,
                                              struct slice) = {
-#define FRAME(name, number, feature, serve, receive) [number] = (serve),
+#define FRAME(name, number, feature, tenants, serve, receive) [number] = (serve),
+#include "proto/peer_frames.def"
+    };
+    static const enum { FRAME_CLOSED, FRAME_OPEN } to_tenants[] = {
+#define FRAME(name, number, feature, tenants, serve, receive) [number] = FRAME_##tenants,
 #include "proto/peer_frames.def"
     };
 
-    if (handler[f->type] == NULL) {
+    if (__builtin_expect(d->tenant != NULL, 0) && f->type == PEER_COMMANDS) {
+        return serve_tenant_commands(d, f, body);
+    }
+    if (handler[f->type] == NULL || (d->tenant && to_tenants[f->type] != FRAME_OPEN)) {
         d->closing = d->broken = true;
         return SERVE_GO;
     }

@@ -1,5 +1,6 @@
 #include "node/forward/peer_uploads.h"
 #include "node/command/execute.h"
+#include "node/command/tenant_link.h"
 #include "node/core/upload.h"
 #include "node/forward/admit.h"
 #include "node/forward/peer_answers.h"
@@ -35,6 +36,7 @@ upload_end(struct client *d, const struct peer_frame *f, struct upload *p, bool 
     struct peer_answers a = { .d = d, .asked = f, .allowance = SIZE_MAX };
     struct item *item = p->item;
     struct reply r = { 0 };
+    struct reply denial = { .code = d->tenant ? tenant_link_admit(d, &p->command) : RPL_OK };
     struct exec_origin from = { .client = d,
                                 .target = { .is_peer = true, .frame = f->id },
                                 .item = item,
@@ -52,6 +54,9 @@ upload_end(struct client *d, const struct peer_frame *f, struct upload *p, bool 
     if (admission.verdict == ADMIT_REFUSE) {
         store_drop(w->ctx, item);
         peer_answers_redirect(&a, 0, admission.node);
+    } else if (denial.code != RPL_OK) {
+        store_drop(w->ctx, item); /* the pools have changed meanwhile */
+        peer_answers_put(&a, 0, &p->command, &denial);
     } else if (!whole) {
         struct exec_ctx x;
 

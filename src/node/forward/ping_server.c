@@ -15,7 +15,7 @@ ping_server_answer(struct client *d, struct gateway_server *gateway, const struc
     struct peer_ping ping = peer_control_read_ping(f);
     struct peer_pong pong = { .id = ping.id, .is_cut_off = w->peers && w->peers->is_cut_off };
 
-    if (ping.is_gateway && !gateway_server_ping(d, gateway, &ping, body)) {
+    if (ping.is_gateway ? !gateway_server_ping(d, gateway, &ping, body) : d->tenant != NULL) {
         return false;
     }
     sync_verdict_report(w, &pong);
@@ -40,7 +40,7 @@ ping_server_answer(struct client *d, struct gateway_server *gateway, const struc
     peer_write_header(&reply, w->tx + w->tx_used);
     w->tx_used += PEER_HEADER + pong.body_len;
     if (ping.is_gateway) {
-        eviction_relay_serve(w, gateway, ping.wants_events);
+        eviction_relay_serve(d, gateway, ping.wants_events);
     }
     return true;
 }

@@ -30,10 +30,11 @@ peers_new(struct worker *w, const struct link_ops *ops, uint64_t seed)
     p->ops = ops;
     p->pool.spare_max = 1 + SPARE_BLOCKS / (unsigned)w->node->settings->net.threads;
     rng_init(&p->rng, seed);
-    p->origin = (uint32_t)seed;
-    if (settings_is_gateway(w->node->settings)) {
-        p->request_generation = seed >> 33; /* of thousands of workers, two may share an origin */
-    }
+    /* Of thousands of gateways' workers, two may share an origin. And a tenant that could guess a
+     * request id could make that command look like a retry. */
+    p->origin = (uint32_t)(seed ^ w->node->facts.secret);
+    p->request_generation =
+        ((settings_is_gateway(w->node->settings) ? seed : 0) ^ w->node->facts.secret) >> 33;
     return p;
 }
 

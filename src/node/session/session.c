@@ -67,6 +67,30 @@ session_new(struct worker *w, enum session_accepts accepts, struct conn_row *row
     return s;
 }
 
+bool
+session_limit_to_key(struct session *s, const char *tenant)
+{
+    struct client *d = &s->client_state;
+
+    if (tenant[0] == '\0') {
+        return true;
+    }
+    assert(d->accepts >= SESSION_TRUSTED && !d->tenant);
+    /* The binary protocol has logins, which would replace the tenant. */
+    d->protocol = d->accepts == SESSION_PEER ? CLIENT_PEER : CLIENT_TEXT;
+    d->key_tenant = strdup(tenant);
+    d->tenant = tenant_new(d->worker->node, SLICE(""), slice_of(tenant, strlen(tenant)));
+    return d->key_tenant && tenant_follow(d->tenant);
+}
+
+bool
+session_lacks_pool(struct session *s)
+{
+    const struct tenant *t = tenant_follow(s->client_state.tenant);
+
+    return t && t->state != TENANT_NAMED;
+}
+
 struct session *
 session_new_datagram(struct worker *w, struct conn_row *row)
 {
@@ -220,6 +244,7 @@ session_free(struct session *s)
     free(s->client_state.sent_keys);
     redis_session_free(s->client_state.redis);
     free(s->client_state.tenant);
+    free(s->client_state.key_tenant);
     session_account(s);
     session_release(s);
     free(s);

@@ -71,7 +71,7 @@ Test(peer, invalid_greeting_is_refused)
     } row[] = {
         { 0, 'm' }, { 5, 'F' }, { 6, 1 },  { 7, 0 }, { 7, 2 }, /* magic and format */
         { 8, 0 },   { 8, PEER_ECHO + 1 }, { 8, -1 },            /* purpose */
-        { 9, PEER_KEY + 1 }, { 9, -1 },                        /* verdict */
+        { 9, PEER_TENANT + 1 }, { 9, -1 },                     /* verdict */
     };
     struct peer_hello h = hello;
     char out[PEER_HELLO];

@@ -374,7 +374,7 @@ Test(near_read, counts_reach_the_pool_of_the_same_name_once)
     for (unsigned i = 0; i < 2; i++) {
         app_stats_take_news(m.node[0].node, m.node[0].now, &sent);
         cr_assert(app_codec_read(slice_of(body, app_codec_write(&sent, 0, body)), 0, &received));
-        pool_report_add(m.node[1].worker, &received);
+        pool_report_add(m.node[1].worker, &received, NULL);
     }
     cr_expect(eq(u64, node_pools_count(n, 2, POOL_NEAR_HITS), 2));
     cr_expect(eq(u64, node_pools_count(n, 2, POOL_NEAR_MISSES), 1));
