@@ -263,6 +263,17 @@ report_set(struct worker *w, const struct finding_list *l)
     app_stats_set_findings(w->node->apps, &report);
 }
 
+/* A tenant's gateway may lie. It reports only on itself, and cannot make the cluster critical. */
+static bool
+tenant_may_report(const char *tenant, struct finding *f)
+{
+    const struct finding_row *row = &finding_table[f->id];
+
+    f->level = f->level < FINDING_WARNING ? FINDING_WARNING : f->level;
+    return f->id != FINDINGS && row->source == FINDING_OWN &&
+           ((row->flags & FINDING_IS_PRIVATE) == 0 || strcmp(f->subject, tenant) == 0);
+}
+
 static void
 gateways_add(struct finding_list *l, const struct worker *w)
 {
@@ -285,7 +296,9 @@ gateways_add(struct finding_list *l, const struct worker *w)
             finding_list_add_if(l, FINDING_gateway_unrestricted, g.is_unrestricted);
         }
         for (struct finding f; finding_text_read(&rest, &f);) {
-            finding_list_adopt(l, &f);
+            if (g.tenant[0] == '\0' || tenant_may_report(g.tenant, &f)) {
+                finding_list_adopt(l, &f);
+            }
         }
     }
     l->node = self.node;
