@@ -37,6 +37,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <sys/resource.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -196,7 +197,9 @@ server_open_ports(struct server *srv, struct err_detail *d)
     e = e ? e : udp_open(&srv->udp, srv->node, d);
     if (!e && cluster_io_wanted(srv->settings)) {
         /* A key file that cannot be read is a wrong setting. */
-        e = peer_auth_open(srv->settings, &srv->peer_auth, d) ? ERR_INVALID : server_join(srv, d);
+        e = peer_auth_open(srv->settings, &srv->peer_auth, d);
+        e = e || peer_auth_imply_tenant(srv->peer_auth, srv->settings, d) ? ERR_INVALID
+                                                                          : server_join(srv, d);
     }
     e = e ? e : server_events_open_members(srv, d);
     if (e) {
@@ -237,6 +240,9 @@ server_new_node(struct server *srv, struct err_detail *d)
     sigset_t ours;
     err_t e;
 
+    if (getrandom(&facts.secret, sizeof facts.secret, 0) != sizeof facts.secret) {
+        return err_set(d, ERR_IO, "getrandom(): %s", strerror(errno));
+    }
     sigemptyset(&ours);
     sigaddset(&ours, SIGTERM);
     sigaddset(&ours, SIGINT);

@@ -394,12 +394,13 @@ client_conns_init(struct client_conns *all, struct worker *worker, struct loop *
     client_memory_init(all);
 }
 
-/* Resets the link that c replaces.  There is one at most. */
+/* Resets the link that c replaces.  There is one at most.  A tenant replaces only its own. */
 static void
 clients_fence(struct client_conns *all, const struct client_conn *c)
 {
     for (struct client_conn *old = all->first; old != NULL; old = old->next) {
-        if (old->source_run == c->source_run && old->source_worker == c->source_worker) {
+        if (old->source_run == c->source_run && old->source_worker == c->source_worker &&
+            strcmp(tls_tenant(old->stream.tls), tls_tenant(c->channel.tls)) == 0) {
             stream_abort(&old->stream);
             return;
         }
@@ -415,7 +416,8 @@ client_conns_add(struct client_conns *all, struct client_conn *c)
         clients_fence(all, c);
     }
     c->session = session_new(all->worker, c->accepts, c->row);
-    if (c->session == NULL) {
+    if (c->session == NULL || !session_limit_to_key(c->session, tls_tenant(c->channel.tls))) {
+        session_free(c->session);
         metric_add(&all->worker->metrics, M_MALLOC_FAILS, 1);
         client_gone(all, c);
         client_free(n, c);

@@ -528,10 +528,11 @@ worker_threads_assign_to(struct worker_threads *w, unsigned index, struct client
 }
 
 void
-worker_threads_relay(struct worker_threads *w, unsigned index, int fd, node_id target)
+worker_threads_relay(struct worker_threads *w, unsigned index, int fd, node_id target,
+                     bool is_tenant)
 {
     assert(index < w->config.count);
-    relay_post(&w->thread[index].relay, fd, target);
+    relay_post(&w->thread[index].relay, fd, target, is_tenant);
 }
 
 bool

@@ -55,7 +55,8 @@ MUST_CHECK bool worker_threads_assign(struct worker_threads *w, struct client_co
 MUST_CHECK bool worker_threads_assign_to(struct worker_threads *w, unsigned index,
                                          struct client_conn **c);
 /* Has a worker relay a connection to a member (daemon/peer/relay.h).  Takes ownership of fd. */
-void worker_threads_relay(struct worker_threads *w, unsigned index, int fd, node_id target);
+void worker_threads_relay(struct worker_threads *w, unsigned index, int fd, node_id target,
+                          bool is_tenant);
 
 /* Wakes the workers in the bit set.  Any thread, while they run. */
 void worker_threads_wake(struct worker_threads *w, uint64_t set);

@@ -30,6 +30,7 @@ cluster_io_keys_ring(const struct cluster_io *g, struct keyring *room)
 void
 cluster_io_keys_show(struct node *n, const struct keyring *ring)
 {
+    n->keys.changed_at = clock_now();
     for (unsigned i = 0; i < KEYRING_MAX; i++) {
         atomic_store_explicit(&n->keys.id[i], i < ring->count ? ring->key[i].id : 0,
                               memory_order_relaxed);
@@ -156,8 +157,10 @@ peers_compare(const struct node *n, uint32_t digest)
             same += v->node[i].info.keys == digest;
         }
     }
-    for (size_t at = 0; gateway_table_next(n->gateways, &at, &row); count++) {
+    for (size_t at = 0; gateway_table_next(n->gateways, &at, &row);) {
         same += row.report.keys == digest;
+        count += row.report.keys == digest ||
+                 gateway_table_is_behind(&row, digest, clock_now() - n->keys.changed_at);
     }
     return count == 0 ? PEERS_NONE : same == count ? PEERS_AGREE : PEERS_DIFFER;
 }

@@ -10,12 +10,17 @@
 #include "daemon/client/worker_threads.h"
 #include "daemon/cluster/cluster_io_impl.h"
 #include "daemon/cluster/local_member.h"
+#include "daemon/peer/keyring_file.h"
+#include "daemon/peer/peer_auth.h"
+#include "gateway/gateway_state.h"
 #include "net/sockaddr.h"
 #include "net/socket.h"
 #include "node/core/gateway_table.h"
+#include "node/core/tenant.h"
 #include "node/core/worker.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -42,14 +47,16 @@ gossip_on_linked(void *arg, const struct channel *channel, const struct addr *fr
     struct sockaddr_storage sa, own = { .ss_family = AF_UNSPEC };
     socklen_t len = sizeof own;
     struct conn_addr peer, local;
+    bool is_gateway = (h->features & CLUSTER_GATEWAY) != 0 || h->tenant != NULL;
     struct client_conn *c;
 
     if (h->purpose == PEER_RELAY) {
         channel_drop_tls(&taken);
-        worker_threads_relay(g->workers, h->worker % n->worker_count, taken.fd, h->target);
+        worker_threads_relay(g->workers, h->worker % n->worker_count, taken.fd, h->target,
+                             h->tenant != NULL);
         return;
     }
-    if ((h->features & CLUSTER_GATEWAY) != 0) {
+    if (is_gateway) {
         gateway_keep_alive(g, taken.fd);
     }
     (void)sockaddr_of(from, &sa);
@@ -68,7 +75,7 @@ gossip_on_linked(void *arg, const struct channel *channel, const struct addr *fr
     if (h->purpose == PEER_DATA && (h->features & CLUSTER_RELAYS) != 0) {
         client_set_source(c, h->from, h->nonce, h->worker);
     }
-    if (h->purpose == PEER_DATA && (h->features & CLUSTER_GATEWAY) != 0) {
+    if (is_gateway && (h->purpose == PEER_DATA || h->tenant != NULL)) {
         client_set_gateway(n, c);
     }
     if (!worker_threads_assign_to(g->workers, h->worker % n->worker_count, &c)) {
@@ -164,6 +171,66 @@ gossip_on_greeted(void *arg, bool calls, const struct addr *addr,
            membership_admits(c, h->from, h->nonce, calls ? addr : NULL);
 }
 
+/* -- gateways with a tenant's key -------------------------------------------------------------- */
+
+static enum peer_verdict
+tenant_judge(const struct cluster_io *g, const char *name)
+{
+    struct tenant *t = tenant_new(g->config.node, SLICE(""), slice_of(name, strlen(name)));
+    enum tenant_state state = t != NULL ? tenant_follow(t)->state : TENANT_EARLY;
+
+    free(t);
+    return state == TENANT_NAMED ? PEER_WELCOME : state == TENANT_EARLY ? PEER_BUSY : PEER_TENANT;
+}
+
+/* Any other purpose is closed to tenants.  The target of a relay checks the key again. */
+static enum peer_verdict
+gossip_on_tenant_greeted(void *arg, const struct peer_hello *h)
+{
+    struct cluster_io *g = arg;
+    enum peer_verdict verdict = tenant_judge(g, h->tenant);
+
+    if (verdict != PEER_WELCOME) {
+        return verdict;
+    }
+    bool is_open = h->purpose == PEER_SYNC || h->purpose == PEER_ECHO ||
+                   (h->purpose == PEER_DATA && gateway_has_room(g)) ||
+                   (h->purpose == PEER_TEXT && process_is_known(g, h) && gateway_has_room(g)) ||
+                   (h->purpose == PEER_RELAY && process_is_known(g, h));
+
+    return is_open ? PEER_WELCOME : PEER_BUSY;
+}
+
+/* Answers only the request of a gateway, which merges nothing.  The reply has the tenant's keys in
+ * place of the cluster's. */
+static bool
+gossip_on_tenant_state(void *arg, const struct peer_hello *h, const struct addr *from,
+                       struct slice request, struct buf *out)
+{
+    struct cluster_io *g = arg;
+    struct keyring own = keyring_file_ring(peer_auth_keys(g->config.peer_auth)), derived;
+    char packed[KEYRING_PACKED_MAX];
+    bool ok = gateway_state_is_request(request, h->label) &&
+              tenant_judge(g, h->tenant) == PEER_WELCOME &&
+              keyring_derive(&own, h->tenant, &derived);
+
+    if (ok) {
+        struct gossip_message keys = { .kind = GOSSIP_KEYS,
+                                       .stamp = derived.stamp,
+                                       .digest = keyring_digest(&derived),
+                                       .keys = slice_of(packed, keyring_pack(&derived, packed)) };
+
+        gossip_on_synced(g, false, false, from, request);
+        ok = gossip_on_state(g, false, false, from, out) && gossip_codec_append(&keys, out);
+    }
+    secret_wipe(&own, sizeof own);
+    secret_wipe(&derived, sizeof derived);
+    secret_wipe(packed, sizeof packed);
+    return ok;
+}
+
+/* -- failures ---------------------------------------------------------------------------------- */
+
 /* Reports a duplicate of this node's ID. */
 static void
 double_log(struct cluster_io *g, const struct addr *from)
@@ -212,6 +279,7 @@ cluster_io_failure_text(const struct view *v, const struct cluster_conns_result 
         [PEER_PLAIN] = ("requires encryption, but this node has no cluster_keys, or sends plain "
                         "traffic (cluster_encrypt)"),
         [PEER_KEY] = "has none of this node's keys (cluster_keys)",
+        [PEER_TENANT] = "has no pool that names the tenant of this gateway's key (pools_file)",
     };
 
     switch (r->end) {
@@ -309,6 +377,8 @@ const struct cluster_conns_ops cluster_io_tcp_ops = {
     .greeted = gossip_on_greeted,
     .synced = gossip_on_synced,
     .state = gossip_on_state,
+    .tenant_greeted = gossip_on_tenant_greeted,
+    .tenant_state = gossip_on_tenant_state,
     .odd = gossip_on_odd,
     .ended = gossip_on_ended,
 };

@@ -58,7 +58,9 @@ view_of(const struct gateway_io *g)
 static void
 cause_note(struct gateway_io *g, enum reply_code cause)
 {
-    g->cause = cause;
+    bool is_tenant = g->config.node->settings->has_tenant_key;
+
+    g->cause = cause == RPL_GATEWAY_KEYS && is_tenant ? RPL_GATEWAY_TENANT_KEYS : cause;
     g->cause_until = g->config.loop->now + CAUSE_LASTS;
 }
 
@@ -165,9 +167,9 @@ failure_cause(const struct cluster_conns_result *r)
 {
     static const enum reply_code refusal[] = {
         [PEER_WELCOME] = RPL_GATEWAY_LOST,    [PEER_LABEL] = RPL_GATEWAY_NAME,
-        [PEER_VERSION] = RPL_GATEWAY_VERSION, [PEER_BUSY] = RPL_GATEWAY_LOST,
+        [PEER_VERSION] = RPL_GATEWAY_VERSION, [PEER_BUSY] = RPL_GATEWAY_EARLY,
         [PEER_SELF] = RPL_GATEWAY_LOST,       [PEER_PLAIN] = RPL_GATEWAY_PLAIN,
-        [PEER_KEY] = RPL_GATEWAY_KEYS,
+        [PEER_KEY] = RPL_GATEWAY_KEYS,        [PEER_TENANT] = RPL_GATEWAY_TENANT,
     };
 
     if (r->end == CLUSTER_CONNS_REFUSED) {
@@ -186,7 +188,8 @@ clients_warn(struct gateway_io *g)
 {
     const struct node *n = g->config.node;
 
-    if (!g->has_told_rights && g->serving > 0 && !n->settings->given[SETTING_cluster_commands]) {
+    if (!g->has_told_rights && g->serving > 0 && !n->settings->given[SETTING_cluster_commands] &&
+        !n->settings->has_tenant_key) {
         g->has_told_rights = true;
         log_line(LOG_LEVEL_WARNING, "gateway: local clients can change the whole cluster; set "
                                     "cluster_commands to no, or to local if that is intended");

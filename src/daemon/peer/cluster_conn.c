@@ -12,6 +12,7 @@
 #define LENGTH_BYTES 4u          /* length prefix of a state */
 #define READ_BYTES   (64u << 10)
 #define SYNC_FACTOR  5           /* timeout multiplier for a full state */
+#define REQUEST_MAX  256u        /* bytes of a tenant's side of a push/pull */
 
 /* -- closing ----------------------------------------------------------------------------------- */
 
@@ -134,15 +135,18 @@ cluster_conn_greet(struct cluster_conn *k, enum peer_verdict verdict)
     return true;
 }
 
-/* Appends the local state with its length prefix. */
+/* Appends the local state with its length prefix.  request is the state that it answers. */
 static bool
-cluster_conn_add_state(struct cluster_conn *k)
+cluster_conn_add_state(struct cluster_conn *k, struct slice request)
 {
+    const struct cluster_conns *t = k->all;
     size_t at = k->out.len;
     uint32_t len;
 
     if (!buf_add(&k->out, "\0\0\0\0", LENGTH_BYTES) ||
-        !k->all->ops->state(k->all->arg, k->calls, k->channel.tls != NULL, &k->addr, &k->out)) {
+        !(k->hello.tenant != NULL
+              ? t->ops->tenant_state(t->arg, &k->hello, &k->addr, request, &k->out)
+              : t->ops->state(t->arg, k->calls, k->channel.tls != NULL, &k->addr, &k->out))) {
         return false;
     }
     len = (uint32_t)(k->out.len - at - LENGTH_BYTES);
@@ -175,7 +179,8 @@ cluster_conn_state(const struct cluster_conn *k, struct slice *ret)
         return true;
     }
     len = state_length(k);
-    if (len == 0 || len > GOSSIP_STATE_MAX || k->in.len > LENGTH_BYTES + (size_t)len) {
+    if (len == 0 || len > (k->hello.tenant != NULL ? REQUEST_MAX : GOSSIP_STATE_MAX) ||
+        k->in.len > LENGTH_BYTES + (size_t)len) {
         return false;
     }
     if (k->in.len == LENGTH_BYTES + (size_t)len) {
@@ -202,7 +207,21 @@ static const char *const odd_words[] = {
     [PEER_SELF] = "uses this node's ID",
     [PEER_PLAIN] = "does not use encryption (cluster_keys)",
     [PEER_KEY] = "has a certificate, but none of this node's keys (cluster_keys)",
+    [PEER_TENANT] = "has the key of a tenant that no pool names",
 };
+
+/* Returns the verdict on a gateway that has proved a tenant's key. */
+static enum peer_verdict
+cluster_conn_judge_tenant(struct cluster_conn *k)
+{
+    const struct cluster_conns *t = k->all;
+
+    k->hello.tenant = tls_tenant(k->channel.tls);
+    if (k->verdict == PEER_SELF || t->ops->tenant_greeted == NULL) {
+        return PEER_BUSY; /* it is no duplicate of this node, whatever it says */
+    }
+    return k->verdict == PEER_WELCOME ? t->ops->tenant_greeted(t->arg, &k->hello) : k->verdict;
+}
 
 /* -- steps; false means that k has been freed -------------------------------------------------- */
 
@@ -220,10 +239,13 @@ cluster_conn_answer(struct cluster_conn *k)
     k->purpose = k->hello.purpose;
     k->verdict = cluster_conn_judge(k);
     buf_shift(&k->in, PEER_HELLO);
-    if (k->verdict != PEER_WELCOME) {
-        t->ops->odd(t->arg, &k->addr, &k->hello, k->verdict, odd_words[k->verdict]);
-    } else if (!t->ops->greeted(t->arg, false, &k->addr, &k->hello)) {
+    if (k->verdict != PEER_KEY && tls_tenant(k->channel.tls)[0] != '\0') {
+        k->verdict = cluster_conn_judge_tenant(k);
+    } else if (k->verdict == PEER_WELCOME && !t->ops->greeted(t->arg, false, &k->addr, &k->hello)) {
         k->verdict = PEER_BUSY; /* gossip may yet introduce it; if not, its push/pull is logged */
+    }
+    if (k->verdict != PEER_WELCOME && k->verdict != PEER_BUSY) {
+        t->ops->odd(t->arg, &k->addr, &k->hello, k->verdict, odd_words[k->verdict]);
     }
     if (!cluster_conn_greet(k, k->verdict)) {
         cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
@@ -247,7 +269,7 @@ cluster_conn_fail(struct cluster_conn *k, const struct peer_hello *answer, enum 
 {
     enum cluster_conns_end end = CLUSTER_CONNS_FAILED;
 
-    if (fault == PEER_FAULT_UNTRUSTED && answer != NULL) {
+    if (fault == PEER_FAULT_UNTRUSTED && answer != NULL && answer->verdict == PEER_WELCOME) {
         k->hello.verdict = PEER_KEY; /* a local rejection is reported like the peer's */
     }
     if (answer != NULL) {
@@ -276,7 +298,7 @@ cluster_conn_dialed(struct cluster_conn *k, const struct peer_hello *answer, enu
         cluster_conn_end(k, CLUSTER_CONNS_STRANGER, 0);
     } else if (k->purpose == PEER_PROBE) {
         cluster_conn_end(k, CLUSTER_CONNS_DONE, 0);
-    } else if (!cluster_conn_add_state(k)) {
+    } else if (!cluster_conn_add_state(k, SLICE(""))) {
         cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
     } else {
         k->step = CLUSTER_CONN_SENDING;
@@ -303,13 +325,15 @@ cluster_conn_receive(struct cluster_conn *k)
     }
     /* The callback may start another connection to the same address. */
     k->step = k->calls ? CLUSTER_CONN_PARTING : k->step;
-    t->ops->synced(t->arg, k->calls, k->channel.tls != NULL, &k->addr, state);
+    if (k->hello.tenant == NULL) {
+        t->ops->synced(t->arg, k->calls, k->channel.tls != NULL, &k->addr, state);
+    }
     if (k->calls) {
         cluster_conn_end(k, CLUSTER_CONNS_DONE, 0);
         return false;
     }
     /* Reply after merging, so that the peer learns the resulting changes. */
-    if (!cluster_conn_add_state(k)) {
+    if (!cluster_conn_add_state(k, state)) {
         cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
         return false;
     }

@@ -252,13 +252,14 @@ cluster_conns_open(struct cluster_conns *t, struct loop *loop, struct peer_auth 
                          : ERR_OK;
 }
 
-/* True if an incoming connection has sent no hello yet.  A real node sends it at once. */
+/* True if an incoming connection has sent no hello yet.  A real node sends it at once.  A tenant
+ * must not be able to keep the nodes out either. */
 static bool
 is_unidentified(const struct cluster_conn *k)
 {
     return !k->calls && !k->leaves &&
            (k->step == CLUSTER_CONN_OPENING || k->step == CLUSTER_CONN_SHAKING ||
-            k->step == CLUSTER_CONN_GREETING);
+            k->step == CLUSTER_CONN_GREETING || k->hello.tenant != NULL);
 }
 
 /* Evicts an unidentified connection. */

@@ -6,7 +6,8 @@
  *
  * Every connection has a timeout, and each direction is limited to CLUSTER_CONNS_MAX.  At the
  * limit, a new connection evicts the oldest unidentified one of the address that has the most.  A
- * connection is closed if its input takes the total above CLUSTER_CONNS_BYTES_MAX.
+ * tenant's connection counts as such.  A connection is closed if its input takes the total above
+ * CLUSTER_CONNS_BYTES_MAX.
  *
  * With peer_auth.h, a connection starts with a TLS handshake (tls_handshakes.h), recognized by the
  * first byte.  If TLS is required, a plaintext hello gets a refusal that states this.
@@ -72,6 +73,11 @@ struct cluster_conns_ops {
     /* Appends the local state.  Unless calls is set, it answers the state last received. */
     bool (*state)(void *arg, bool calls, bool secret, const struct addr *to,
                   struct buf *out);
+    /* These take the place of the last three for a hello with a tenant.  NULL refuses it. */
+    enum peer_verdict (*tenant_greeted)(void *arg, const struct peer_hello *h);
+    /* Appends the answer to a request of a push/pull.  Returns false to close the connection. */
+    bool (*tenant_state)(void *arg, const struct peer_hello *h, const struct addr *from,
+                         struct slice request, struct buf *out);
     /* Reports a foreign node, a duplicate of this node's ID, or invalid input (h is NULL).  why
      * describes the problem. */
     void (*odd)(void *arg, const struct addr *from, const struct peer_hello *h,

@@ -28,6 +28,7 @@
 struct keyring_file {
     const char     *path;
     const char     *cluster;
+    char            tenant[KEYRING_TENANT_MAX + 1];
     pthread_mutex_t lock; /* protects ring, which only the owner thread changes */
     struct keyring  ring;
     struct keyring  wanted; /* the goal of a rotation; empty: none */
@@ -133,6 +134,19 @@ ring_read(const char *path, struct keyring *ret, struct keyring *ret_goal, struc
     return ERR_OK;
 }
 
+/* As ring_read(), for a running process. */
+static err_t
+ring_reread(const struct keyring_file *k, struct keyring *ret, struct err_detail *d)
+{
+    err_t e = ring_read(k->path, ret, NULL, d);
+
+    if (!e && strcmp(ret->tenant, k->tenant) != 0) {
+        return err_set(d, ERR_DENIED, "cluster_keys: %.150s: %s", k->path,
+                       "a change to or from a tenant's keys needs a restart");
+    }
+    return e;
+}
+
 /* Returns 0 or errno.  Syncs before the caller renames: without the file the node cannot rejoin. */
 static int
 file_write(const char *path, struct slice text)
@@ -233,8 +247,11 @@ keyring_file_open(const char *path, const char *cluster, struct keyring_file **r
     }
     *k = (struct keyring_file){ .path = path, .cluster = cluster, .ring = ring,
                                 .file = keyring_digest(&ring), .saved = true };
-    k->wanted = goal;
-    k->is_resumed = goal.count > 0;
+    memcpy(k->tenant, ring.tenant, sizeof k->tenant);
+    if (strcmp(goal.tenant, ring.tenant) == 0) {
+        k->wanted = goal;
+    }
+    k->is_resumed = k->wanted.count > 0;
     (void)pthread_mutex_init(&k->lock, NULL);
     *ret = k;
     return ERR_OK;
@@ -255,6 +272,12 @@ keyring_file_ring(const struct keyring_file *k)
     return k->ring;
 }
 
+const char *
+keyring_file_tenant(const struct keyring_file *k)
+{
+    return k != NULL ? k->tenant : "";
+}
+
 static void
 ring_save(struct keyring_file *k)
 {
@@ -271,7 +294,7 @@ keyring_file_reload(struct keyring_file *k, struct keyring *ret)
     struct keyring ring;
     uint32_t found;
 
-    if (ring_read(k->path, &ring, NULL, &d)) {
+    if (ring_reread(k, &ring, &d)) {
         log_line(LOG_LEVEL_ERROR, "%s; keeping the previous keys", d.text);
         return false;
     }
@@ -310,7 +333,7 @@ err_t
 keyring_file_renew(struct keyring_file *k, struct err_detail *d)
 {
     struct keyring ring, both = k->ring;
-    err_t e = ring_read(k->path, &ring, NULL, d);
+    err_t e = ring_reread(k, &ring, d);
 
     if (e || keyring_digest(&ring) == k->file) { /* as after this node's own write */
         return e;
@@ -411,13 +434,20 @@ key_make(const struct keyring_file *k, const struct keyring_key *from,
 }
 
 bool
-keyring_file_find(void *arg, uint64_t id, unsigned char key[KEYRING_KEY])
+keyring_file_find(void *arg, uint64_t id, const char *tenant, unsigned char key[KEYRING_KEY])
 {
     struct keyring_file *k = arg;
+    struct keyring derived;
     bool found;
 
     (void)pthread_mutex_lock(&k->lock);
-    found = key_make(k, keyring_find(&k->ring, id), key);
+    if (tenant[0] == '\0' || strcmp(tenant, k->tenant) == 0) {
+        found = key_make(k, keyring_find(&k->ring, id), key);
+    } else {
+        found = keyring_derive(&k->ring, tenant, &derived) &&
+                key_make(k, keyring_find(&derived, id), key);
+        secret_wipe(&derived, sizeof derived);
+    }
     (void)pthread_mutex_unlock(&k->lock);
     return found;
 }

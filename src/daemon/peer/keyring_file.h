@@ -23,6 +23,9 @@ void keyring_file_close(struct keyring_file *k);
 
 /* A copy of the ring.  Owner thread. */
 struct keyring keyring_file_ring(const struct keyring_file *k);
+/* Returns the tenant whose keys these are; empty: the cluster's.  It never changes: a file of
+ * another kind is an error.  k may be NULL.  Any thread. */
+const char *keyring_file_tenant(const struct keyring_file *k);
 /* Warns if the file cannot be written.  Owner thread. */
 void keyring_file_try(struct keyring_file *k);
 /* Reloads the file.  Returns true and fills *ret if its keys were edited; keyring_file_take()
@@ -46,5 +49,5 @@ bool keyring_file_are_saved(const struct keyring_file *k);
 
 /* Callbacks for struct tls_keys (net/tls/tls.h); arg is the struct keyring_file.  They return
  * derived keys, never those of the ring.  Any thread. */
-bool keyring_file_find(void *arg, uint64_t id, unsigned char key[KEYRING_KEY]);
+bool keyring_file_find(void *arg, uint64_t id, const char *tenant, unsigned char key[KEYRING_KEY]);
 bool keyring_file_first(void *arg, uint64_t *ret_id, unsigned char key[KEYRING_KEY]);

@@ -14,6 +14,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+static_assert(TLS_TENANT_MAX == KEYRING_TENANT_MAX, "a handshake carries any name");
+
 /* One for each side of a connection. */
 struct contexts {
     struct tls_context *call, *answer;
@@ -108,6 +110,10 @@ contexts_make(const struct peer_auth *t, bool has_keys, struct contexts *ret, st
         config.serves = true;
         e = tls_context_new(&config, &c.answer, d);
     }
+    if (!e && (!tls_tenant_enable(c.call, keyring_file_tenant(t->keys)) ||
+               !tls_tenant_enable(c.answer, ""))) {
+        e = err_set(d, ERR_NOMEM, "out of memory for TLS");
+    }
     if (!e) {
         e = contexts_try(&c, d);
     }
@@ -174,6 +180,30 @@ peer_auth_open(const struct settings *settings, struct peer_auth **ret, struct e
     return ERR_OK;
 }
 
+err_t
+peer_auth_imply_tenant(const struct peer_auth *t, struct settings *settings, struct err_detail *d)
+{
+    const char *name = keyring_file_tenant(peer_auth_keys(t));
+    char *set = settings->auth.tenant;
+
+    if (name[0] == '\0') {
+        return ERR_OK;
+    }
+    if (!settings_is_gateway(settings)) {
+        return err_set(d, ERR_INVALID,
+                       "cluster_keys: %.100s has a tenant's keys, which are only for a gateway "
+                       "(weight=0); a node or witness needs the cluster's",
+                       settings->cluster.cluster_keys);
+    }
+    if (set[0] != '\0' && strcmp(set, name) != 0) {
+        return err_set(d, ERR_INVALID, "tenant is %.60s, but cluster_keys has the keys of %.60s",
+                       set, name);
+    }
+    snprintf(set, sizeof settings->auth.tenant, "%s", name);
+    settings->has_tenant_key = true;
+    return ERR_OK;
+}
+
 void
 peer_auth_close(struct peer_auth *t)
 {
@@ -230,7 +260,8 @@ peer_auth_admits(const struct peer_auth *t, const struct tls *tls)
 bool
 peer_auth_sends_plain(const struct peer_auth *t)
 {
-    return t == NULL || SETTINGS_LIVE(t->settings->cluster_encrypt) == SETTINGS_ENCRYPT_ACCEPT;
+    return t == NULL || (SETTINGS_LIVE(t->settings->cluster_encrypt) == SETTINGS_ENCRYPT_ACCEPT &&
+                         keyring_file_tenant(t->keys)[0] == '\0');
 }
 
 void
@@ -290,7 +321,8 @@ proof_make(const struct peer_auth *t, const struct tls *tls, bool ours, uint64_t
            uint8_t ret[HMAC_BYTES])
 {
     unsigned char key[KEYRING_KEY], secret[TLS_KEY];
-    bool made = keyring_file_find(t->keys, id, key) && tls_secret(tls, ours, secret);
+    bool made =
+        keyring_file_find(t->keys, id, tls_tenant(tls), key) && tls_secret(tls, ours, secret);
 
     if (made) {
         hmac_bytes(slice_of(key, sizeof key), slice_of(secret, sizeof secret), ret);
@@ -378,6 +410,10 @@ peer_auth_error_text(const struct peer_auth *t, const struct tls *tls, int error
     }
     if (t->settings->peer_cert[0] == '\0' && tls_peer_is_unverified(tls)) {
         return "uses a certificate, but this node has no peer_cert; or it is a port for clients";
+    }
+    if (t->settings->peer_cert[0] == '\0' && keyring_file_tenant(t->keys)[0] != '\0') {
+        return "refuses this tenant's keys (cluster_keys): it has other keys, another "
+               "cluster_name, or a release before 0.5.0";
     }
     if (t->settings->peer_cert[0] == '\0') {
         return "has none of this node's keys (cluster_keys), or another cluster_name";

@@ -6,8 +6,11 @@
  * uses the keys.  With cluster_encrypt=key, a handshake offers both, and the pre-shared key wins
  * unless the other side requires certificates.
  *
+ * A gateway may have a tenant's keys (crypto/keyring.h).  It then always encrypts, and names the
+ * tenant in the handshake.  The node derives the key from that name, so a false one proves nothing.
+ *
  * NULL stands for a node without keys, which uses only plaintext.  Any thread, unless noted.
- * Tested in t/cluster/security.py.
+ * Tested in t/cluster/security.py and t/scenarios/tenant_key_life.py.
  */
 #pragma once
 #include "base/err.h"
@@ -28,6 +31,10 @@ struct peer_auth;
  */
 MUST_CHECK err_t peer_auth_open(const struct settings *settings, struct peer_auth **ret,
                                 struct err_detail *d);
+/* Gives the setting tenant the name in the key file, if that has one.  ERR_INVALID: the process is
+ * no gateway, or the setting has another name.  NULL is allowed. */
+MUST_CHECK err_t peer_auth_imply_tenant(const struct peer_auth *t, struct settings *settings,
+                                        struct err_detail *d);
 /* Call when no thread uses t any more.  NULL is allowed. */
 void peer_auth_close(struct peer_auth *t);
 /* Returns the chain of this node's certificate.  Main thread.  NULL is allowed. */

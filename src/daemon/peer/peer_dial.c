@@ -105,7 +105,7 @@ answer_judge(const struct peer_dial *c, const struct peer_hello *answer)
         [PEER_WELCOME] = PEER_FAULT_NONE, [PEER_LABEL] = PEER_FAULT_LABEL,
         [PEER_VERSION] = PEER_FAULT_VERSION, [PEER_BUSY] = PEER_FAULT_BUSY,
         [PEER_SELF] = PEER_FAULT_SELF, [PEER_PLAIN] = PEER_FAULT_PLAIN,
-        [PEER_KEY] = PEER_FAULT_UNTRUSTED,
+        [PEER_KEY] = PEER_FAULT_UNTRUSTED, [PEER_TENANT] = PEER_FAULT_UNTRUSTED,
     };
     enum peer_verdict verdict = answer->verdict;
     node_id callee = c->asks_relay ? c->relay : c->callee;

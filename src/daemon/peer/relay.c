@@ -30,6 +30,7 @@ struct relay_conn {
     struct relay *all;
     struct relay_conn *next;
     node_id target;
+    bool is_tenant;
     struct connect connect;
     struct ev_timer idle;
     bool has_copied; /* since the timer last ran */
@@ -210,7 +211,7 @@ relay_on_request(void *arg, void *message)
     struct addr to;
 
     if (!link_route_find_target(r->worker->peers, c->target, r->loop->now, &to) ||
-        !relay_has_room(r) ||
+        (c->is_tenant && r->count >= RELAY_MAX / 2) || !relay_has_room(r) ||
         connect_start(&c->connect, r->loop, &to, LINK_IO_CALL_TIMEOUT, conn_on_connected, c) != 0) {
         conn_refuse(c);
         return;
@@ -235,7 +236,7 @@ relay_init(struct relay *r, const struct worker *worker, struct loop *loop)
 }
 
 void
-relay_post(struct relay *r, int fd, node_id target)
+relay_post(struct relay *r, int fd, node_id target, bool is_tenant)
 {
     struct relay_conn *c = calloc(1, sizeof *c);
 
@@ -245,6 +246,7 @@ relay_post(struct relay *r, int fd, node_id target)
     }
     c->all = r;
     c->target = target;
+    c->is_tenant = is_tenant;
     c->caller.fd = fd;
     c->callee.fd = -1;
     if (!mailbox_put(&r->requests, c)) {

@@ -29,7 +29,8 @@ struct relay {
 
 /* Stores the pointers. Call before the worker's thread starts. */
 MUST_CHECK err_t relay_init(struct relay *r, const struct worker *worker, struct loop *loop);
-/* Takes ownership of fd, on which the hello has been answered. Main thread. */
-void relay_post(struct relay *r, int fd, node_id target);
+/* Takes ownership of fd, on which the hello has been answered. Tenants get only half of the
+ * connections, so that the members find room. Main thread. */
+void relay_post(struct relay *r, int fd, node_id target, bool is_tenant);
 /* Resets all connections. Call after the worker's thread has ended. A zeroed r is allowed. */
 void relay_fini(struct relay *r);

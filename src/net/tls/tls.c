@@ -266,6 +266,7 @@ tls_free(struct tls *t)
     SSL_free(t->ssl);
     tls_context_free(t->context);
     buf_free(&t->unsent);
+    free(t->tenant);
     free(t);
 }
 

@@ -20,6 +20,7 @@
 
 #define TLS_KEY        32  /* bytes of a pre-shared key */
 #define TLS_ERROR_TEXT 160 /* bytes that tls_error() needs */
+#define TLS_TENANT_MAX 250 /* bytes of a tenant's name */
 
 enum tls_verify {
     TLS_VERIFY_NONE,
@@ -29,8 +30,8 @@ enum tls_verify {
 
 /* Looks up pre-shared keys.  Any thread may call the functions. */
 struct tls_keys {
-    /* False if the id is unknown. */
-    bool (*find)(void *arg, uint64_t id, unsigned char key[TLS_KEY]);
+    /* False if the id is unknown.  tenant is tls_tenant(). */
+    bool (*find)(void *arg, uint64_t id, const char *tenant, unsigned char key[TLS_KEY]);
     /* Returns the key for outgoing connections. */
     bool (*first)(void *arg, uint64_t *ret_id, unsigned char key[TLS_KEY]);
     void *arg; /* not owned */
@@ -98,6 +99,12 @@ bool tls_is_up(const struct tls *t);
 bool tls_begins(const struct tls *t);
 /* Returns the id of the pre-shared key in use; 0: certificates only. */
 uint64_t tls_key(const struct tls *t);
+/* Lets the ClientHello of c's connections name a tenant, in clear text.  A client names this one,
+ * unless it is empty.  Call before the first connection.  False if out of memory. */
+MUST_CHECK bool tls_tenant_enable(struct tls_context *c, const char *tenant);
+/* Returns the tenant that the client has named to this server; empty: none.  It is only a claim
+ * until the client has proved that tenant's key.  Valid until tls_free().  NULL is allowed. */
+const char *tls_tenant(const struct tls *t);
 /* Exports keying material for one direction, after the handshake (RFC 8446 7.5).  It binds the
  * proof of a key to this connection.  False if out of memory. */
 MUST_CHECK bool tls_secret(const struct tls *t, bool ours, unsigned char ret[TLS_KEY]);

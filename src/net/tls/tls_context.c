@@ -67,7 +67,7 @@ keys_on_called(SSL *ssl, const unsigned char *id, size_t len, SSL_SESSION **ret)
     }
     memcpy(text, id, ID_TEXT);
     t->key = strspn(text, "0123456789abcdef") == ID_TEXT ? strtoull(text, NULL, 16) : 0;
-    if (t->key != 0 && c->keys.find(c->keys.arg, t->key, key)) {
+    if (t->key != 0 && c->keys.find(c->keys.arg, t->key, tls_tenant(t), key)) {
         *ret = session_of_key(ssl, key);
         OPENSSL_cleanse(key, sizeof key);
     }

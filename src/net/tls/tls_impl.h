@@ -19,6 +19,7 @@ struct tls_context {
     STACK_OF(X509)     *cas;  /* of the CA file; NULL without one */
     STACK_OF(X509_CRL) *crls; /* likewise */
     struct cert_chain   notes; /* about that file; no entries */
+    char            tenant[TLS_TENANT_MAX + 1]; /* that a client names */
 };
 
 struct tls {
@@ -34,6 +35,7 @@ struct tls {
     bool          ended;   /* the socket is at EOF */
     int           asides;  /* control messages since the output was last empty */
     uint64_t      key;     /* id of the pre-shared key */
+    char         *tenant;  /* see tls_tenant(); NULL: none */
     const char   *alias;   /* see tls_expect_also() */
     struct buf    unsent;  /* records that the socket had no room for */
     size_t        sent;    /* bytes of unsent that were sent since */

@@ -90,13 +90,13 @@ Test(keyring_file, connections_use_separate_keys)
     unsigned char first[KEYRING_KEY], found[KEYRING_KEY], second[KEYRING_KEY];
     uint64_t id = 0;
 
-    cr_assert(keyring_file_first(k, &id, first) && keyring_file_find(k, id, found));
+    cr_assert(keyring_file_first(k, &id, first) && keyring_file_find(k, id, "", found));
     cr_expect(eq(u64, id, ring.key[0].id));
     cr_expect(memcmp(first, found, sizeof first) == 0);
     cr_expect(memcmp(first, ring.key[0].bytes, sizeof first) != 0, "that one stays here");
-    cr_assert(keyring_file_find(k, ring.key[1].id, second));
+    cr_assert(keyring_file_find(k, ring.key[1].id, "", second));
     cr_expect(memcmp(first, second, sizeof first) != 0);
-    cr_expect(not(keyring_file_find(k, 1, found)));
+    cr_expect(not(keyring_file_find(k, 1, "", found)));
     keyring_file_close(k);
 
     other = keys_of(ONE "\n", "b");

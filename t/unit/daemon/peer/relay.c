@@ -72,7 +72,7 @@ call(node_id id)
     int end[2];
 
     cr_assert(zero(int, socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, end)));
-    relay_post(&relay, end[1], id);
+    relay_post(&relay, end[1], id, false);
     ev_run(loop.ev, EVRUN_NOWAIT);
     return end[0];
 }
