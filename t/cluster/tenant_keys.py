@@ -24,7 +24,7 @@ from gateway_checks import listed  # noqa: E402
 from keyrings import ctl, path  # noqa: E402
 from machines import read, write  # noqa: E402
 from peer_link import FRAMES, PURPOSES, Link, command, hash_of, source, text  # noqa: E402
-from server import exits  # noqa: E402
+from server import exits, wait_until  # noqa: E402
 from tenant_gateways import (FOREIGN, OTHERS, OWN, SHARED, as_cluster, as_shop,  # noqa: E402
                              cluster, derive, stores)
 from tenants import User  # noqa: E402
@@ -62,7 +62,7 @@ def handshakes(node):
     for name in b"", b"bank", b"shop\0", b"s" * 251:
         with Link(node, key, name) as link:
             tap.is_(link.verdict, None, f"the key of shop is not that of {name[:8]!r}")
-    with Link(node, sealed.keys_in(derive("nobody"))[0], b"nobody", "SYNC") as link:
+    with Link(node, sealed.keys_in(derive("gone"))[0], b"gone", "SYNC") as link:
         tap.is_(link.verdict, "TENANT", "a name without a pool is refused")
     with as_shop(node) as known:
         assert known.ping()
@@ -246,6 +246,21 @@ def evictions(node):
         tap.ok(b"key=shop" in events and b"secret" not in events, "evictions", events[:300])
 
 
+def uploads(node):
+    """Unfinished values do not keep the memory from others."""
+    with as_shop(node) as link:
+        for number in range(1000, 1040):
+            link.put("COMMANDS", command(OPS["SET"][0], OWN, bytes(300000), parts=True), count=1,
+                     number=number)
+            for _ in range(9):
+                link.put("PART", bytes(32768), number=number)
+        assert link.ping()
+        with node.conn() as conn:
+            conn.wait_seconds(3)
+            tap.ok(wait_until(lambda: conn.set(FOREIGN, bytes(1000000)) == b"STORED\r\n") and
+                   not link.ping(), "a link that hoards memory is closed")
+
+
 def node_enforces_the_rights():
     """The test plays the gateway."""
     with cluster(1, memory_limit="8m") as (_, c):
@@ -254,6 +269,7 @@ def node_enforces_the_rights():
             part(c.node(0))
         tap.is_(read(c.node(0), OTHERS), OTHERS, "the keys of others are unchanged")
         evictions(c.node(0))
+        uploads(c.node(0))
 
 
 def gateway_serves_as_with_the_cluster_key():

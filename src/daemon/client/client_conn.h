@@ -42,5 +42,12 @@ client_counts(const struct client_conn *c)
     return !client_is_peer(c) && !c->hidden;
 }
 
+/* True for a connection of a gateway that has proved a tenant's key. */
+static inline bool
+client_has_tenant_key(const struct client_conn *c)
+{
+    return c->peer_auth != NULL && tls_tenant(c->stream.tls)[0] != '\0';
+}
+
 /* Closes the connection in any phase. */
 void client_kill(struct client_conn *c);

@@ -20,6 +20,24 @@ reader_is_stalled(const struct client_conn *c)
            stream_stalled_for(&c->stream) > CLIENT_MEMORY_STALL_MAX * USEC_PER_SEC;
 }
 
+/* A tenant's gateway may hold no more memory than a client. */
+static bool
+client_may_be_shed(const struct client_conn *c)
+{
+    return client_counts(c) || client_has_tenant_key(c);
+}
+
+static bool
+client_hoards_items(const struct client_conn *c)
+{
+    if (client_is_peer(c) && session_sends_parts(c->session) &&
+        stream_stalled_for(&c->stream) > CLIENT_MEMORY_STALL_MAX * USEC_PER_SEC) {
+        return true;
+    }
+    return session_rx_stalled_for(c->session) > CLIENT_MEMORY_STALL_MAX ||
+           (session_pins_items(c->session) && reader_is_stalled(c));
+}
+
 static void
 closed_report(struct client_conns *all, unsigned closed, const char *memory)
 {
@@ -42,9 +60,8 @@ client_memory_shed_items(struct client_conns *all)
         next = c->next;
         if (client_is_peer(c)) {
             session_shed_held(c->session, CLIENT_MEMORY_STALL_MAX);
-        } else if (client_counts(c) &&
-                   (session_rx_stalled_for(c->session) > CLIENT_MEMORY_STALL_MAX ||
-                    (session_pins_items(c->session) && reader_is_stalled(c)))) {
+        }
+        if (client_may_be_shed(c) && client_hoards_items(c)) {
             stream_kill(&c->stream);
             closed++;
         }
@@ -66,7 +83,7 @@ client_memory_shed_flash(struct client_conns *all)
         next = c->next;
         if (client_is_peer(c)) {
             session_shed_held(c->session, CLIENT_MEMORY_STALL_MAX);
-        } else if (client_counts(c) && c->phase == CLIENT_STREAM &&
+        } else if (client_may_be_shed(c) && c->phase == CLIENT_STREAM &&
                    session_holds_flash_values(c->session) &&
                    stream_stalled_for(&c->stream) > FLASH_STALL) {
             stream_kill(&c->stream);
@@ -86,7 +103,7 @@ buffers_shed(struct client_conns *all, size_t least, enum buffer_level level)
     for (struct client_conn *c = all->first; c != NULL && all->worker->buffers.level >= level;
          c = next) {
         next = c->next;
-        if (client_counts(c) && c->phase == CLIENT_STREAM &&
+        if (client_may_be_shed(c) && c->phase == CLIENT_STREAM &&
             session_buffer_bytes(c->session) >= least &&
             (reader_is_stalled(c) ||
              session_request_stalled_for(c->session) > CLIENT_MEMORY_STALL_MAX)) {

@@ -84,7 +84,7 @@ clients_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
         watch |= client_is_watched(c);
         if ((key != 0 && !node_has_key(all->worker->node, key)) || client_lacks_login(c) ||
             c->refused_sweeps == REFUSED_SWEEPS ||
-            (key != 0 && tls_tenant(c->stream.tls)[0] != '\0' && session_lacks_pool(c->session))) {
+            (client_has_tenant_key(c) && session_lacks_pool(c->session))) {
             stream_kill(&c->stream);
         } else if (!peer_auth_admits(c->peer_auth, c->stream.tls)) {
             c->refused_sweeps++;

@@ -16,6 +16,6 @@ struct worker;
 
 /* Sets the report's pools to the counts beyond `reported`, and raises that. One thread only. */
 void pool_report_take(const struct node *n, struct pool_counts *reported, struct app_report *ret);
-/* Adds the report's pools to the worker's counts. Ignores a pool that this node lacks, and the reads
- * of one that is closed to the sender, which may be NULL. */
+/* Adds the report's pools to the worker's counts. Ignores a pool that this node lacks, and the
+ * reads of one that is closed to the sender, which may be NULL. */
 void pool_report_add(struct worker *w, const struct app_report *r, const struct tenant *sender);

@@ -3,6 +3,7 @@
 #include "node/command/exec_owned.h"
 #include "node/command/tenant_link.h"
 #include "node/core/reply_writer.h"
+#include "node/core/upload.h"
 #include "node/flash/flash_reply.h"
 #include "node/forward/admit.h"
 #include "node/forward/gateway_server.h"
@@ -88,6 +89,17 @@ size_t
 peer_server_unsent(const struct peer_server *s)
 {
     return s->bulk.bytes;
+}
+
+const struct upload *
+peer_server_slowest_upload(const struct peer_server *s)
+{
+    const struct upload *slowest = s->parked.bytes == 0 ? s->uploads.first : NULL;
+
+    for (const struct upload *p = slowest; p; p = p->next) {
+        slowest = p->since < slowest->since ? p : slowest;
+    }
+    return slowest;
 }
 
 bool

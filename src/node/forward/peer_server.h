@@ -30,6 +30,9 @@ int peer_server_tx(struct client *d, struct iovec *iov, int max);
 void peer_server_tx_done(struct client *d, size_t n);
 /* Returns the unsent bytes of large values. */
 size_t peer_server_unsent(const struct peer_server *s);
+/* Returns the upload whose last chunk is the oldest. NULL if there is none, or if input waits for
+ * the flash device. */
+const struct upload *peer_server_slowest_upload(const struct peer_server *s);
 /* True if some input waits for the flash device (peer_parked.h). */
 bool peer_server_has_parked(const struct peer_server *s);
 /* Returns the bulk queue for large replies. */

@@ -1,6 +1,7 @@
 #include "node/forward/peer_uploads.h"
 #include "node/command/execute.h"
 #include "node/command/tenant_link.h"
+#include "node/core/bulkq.h"
 #include "node/core/upload.h"
 #include "node/forward/admit.h"
 #include "node/forward/peer_answers.h"
@@ -86,6 +87,9 @@ peer_uploads_on_part(struct client *peer, struct peer_uploads *list, const struc
     }
     if (body.len > p->cursor.left || last != (body.len == p->cursor.left)) {
         return false;
+    }
+    if (peer->tenant && body.len >= PEER_PART_MAX) { /* a trickle is no progress */
+        p->since = store_seconds(peer->worker->ctx);
     }
     bool is_stored = upload_write(peer->worker, &p->cursor, &body);
 

@@ -123,6 +123,8 @@ uint32_t session_tx_stalled_for(const struct session *s);
 size_t session_buffer_bytes(const struct session *s);
 /* True if its unsent replies pin items. */
 bool session_pins_items(const struct session *s);
+/* True if a peer's session has large values to send. */
+bool session_sends_parts(const struct session *s);
 /* True if they hold the memory of a read from flash, and wait only for the client. */
 bool session_holds_flash_values(const struct session *s);
 /* Unpins the values that another node has not pulled for so many seconds. Requires SESSION_PEER. */

@@ -3,6 +3,7 @@
  */
 #include "node/core/upload.h"
 #include "node/forward/forward_pull.h"
+#include "node/forward/peer_server.h"
 #include "node/session/session_impl.h"
 
 /* Memory is scarce when unsent replies pin more than this part of the cache. */
@@ -80,9 +81,10 @@ session_memory_poll(struct worker *w)
 uint32_t
 session_rx_stalled_for(const struct session *s)
 {
-    const struct upload *p = s->client_state.pending;
+    const struct client *d = &s->client_state;
+    const struct upload *p = d->serve ? peer_server_slowest_upload(d->serve) : d->pending;
 
-    return p && p->item ? store_seconds(s->client_state.worker->ctx) - p->since : 0;
+    return p && p->item ? store_seconds(d->worker->ctx) - p->since : 0;
 }
 
 uint32_t
@@ -110,6 +112,12 @@ size_t
 session_buffer_bytes(const struct session *s)
 {
     return (size_t)s->in_counted + s->out_counted;
+}
+
+bool
+session_sends_parts(const struct session *s)
+{
+    return peer_server_unsent(s->client_state.serve) > 0;
 }
 
 bool

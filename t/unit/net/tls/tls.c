@@ -107,10 +107,11 @@ struct secrets {
 };
 
 static bool
-find(void *arg, uint64_t id, unsigned char key[TLS_KEY])
+find(void *arg, uint64_t id, const char *tenant, unsigned char key[TLS_KEY])
 {
     const struct secrets *s = arg;
 
+    (void)tenant;
     memset(key, s->byte, TLS_KEY);
     return id == s->first;
 }
