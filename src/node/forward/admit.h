@@ -132,7 +132,7 @@ admit_is_too_late(const struct client *peer, const struct command *c, enum admit
 }
 
 /* A peer's command never waits for the ring or a lease: that would block the records behind it. */
-static inline struct admission
+static inline __attribute__((always_inline)) struct admission
 admit_from_peer(const struct worker *w, const struct command *c, uint16_t node)
 {
     bool must_wait =

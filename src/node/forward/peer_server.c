@@ -328,7 +328,7 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
     return serve_batch(d, f, body, false);
 }
 
-static enum serve_end
+static __attribute__((noinline)) enum serve_end
 serve_tenant_commands(struct client *d, const struct peer_frame *f, struct slice body)
 {
     return serve_batch(d, f, body, true);
@@ -458,7 +458,7 @@ serve_lookup(struct client *d, const struct peer_frame *f, struct slice body)
 }
 
 /* Executes a whole frame. */
-static enum serve_end
+static inline __attribute__((always_inline)) enum serve_end
 serve_dispatch(struct client *d, const struct peer_frame *f, struct slice body)
 {
     static enum serve_end (*const handler[])(struct client *, const struct peer_frame *,
