@@ -64,6 +64,16 @@ def gateway_starts_at_a_witness_and_survives_a_node():
             tap.ok(wait_until(lambda: write(gateway, keys) == keys, AGREE), "the node's return")
 
 
+def near_reads_are_served_and_counted():
+    """The nodes take the gateway's counts for its own pool."""
+    with cluster(1) as (f, c):
+        f.change(tenants.POOLS.replace("prefix=shop: ", "prefix=shop: near=60s "), c.node(0))
+        with c.gateway("--cluster-keys=" + derive("shop")) as gateway:
+            assert stores(gateway)
+            tap.ok(wait_until(lambda: b"VALUE" in gateway.once(b"get shop:1\r\n") and re.search(
+                rb"shop:near_reads [1-9]", c.node(0).once(b"stats pools\r\n")), AGREE), "near reads")
+
+
 def certificates_and_optional_encryption():
     """The node verifies the tenant in each mode."""
     authority = certs.Authority()
@@ -85,4 +95,5 @@ def certificates_and_optional_encryption():
 
 if __name__ == "__main__":
     tap.run([key_follows_rotations_and_ends_with_its_tenant,
-             gateway_starts_at_a_witness_and_survives_a_node, certificates_and_optional_encryption])
+             gateway_starts_at_a_witness_and_survives_a_node, near_reads_are_served_and_counted,
+             certificates_and_optional_encryption])
