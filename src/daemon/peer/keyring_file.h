@@ -23,7 +23,7 @@ void keyring_file_close(struct keyring_file *k);
 
 /* A copy of the ring.  Owner thread. */
 struct keyring keyring_file_ring(const struct keyring_file *k);
-/* Returns the tenant whose keys these are; empty: the cluster's.  It never changes: a file of
+/* Returns the tenant of these keys; empty for the cluster's.  It never changes: a file of
  * another kind is an error.  k may be NULL.  Any thread. */
 const char *keyring_file_tenant(const struct keyring_file *k);
 /* Warns if the file cannot be written.  Owner thread. */

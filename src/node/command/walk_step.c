@@ -209,7 +209,7 @@ step_execute(struct worker *w, const struct walk_step *step, const struct tenant
     if (step->version > store_version_limit(w->ctx)) {
         return WALK_CLOCK;
     }
-    /* The version may be that of a node whose clock is ahead. This clock then catches up. */
+    /* The clock of another node may be ahead. This one then catches up with the version. */
     if (sender && step->version > store_version_at(w->node->store, w->now + TENANT_AHEAD) &&
         step->version > store_flush_stamp(w->ctx, 0)) {
         return WALK_LATER;

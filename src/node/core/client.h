@@ -112,7 +112,7 @@ struct client {
     struct sent_keys        *sent_keys; /* owned; NULL until a key_prefix shortens a key */
     struct redis_session    *redis;    /* of a client that speaks RESP, else NULL */
     struct tenant           *tenant;   /* owned; NULL without a login or a gateway's tenant */
-    char                    *key_tenant; /* owned; whose key the peer has proved, or NULL */
+    char                    *key_tenant; /* owned; of the key that the peer has proved, or NULL */
 };
 
 #define CLIENT_EXPECT      (32u << 10)  /* bytes; initial estimate of a remote reply */

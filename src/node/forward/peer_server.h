@@ -30,7 +30,7 @@ int peer_server_tx(struct client *d, struct iovec *iov, int max);
 void peer_server_tx_done(struct client *d, size_t n);
 /* Returns the unsent bytes of large values. */
 size_t peer_server_unsent(const struct peer_server *s);
-/* Returns the upload whose last chunk is the oldest. NULL if there is none, or if input waits for
+/* Returns the upload with the oldest progress. NULL if there is none, or if input waits for
  * the flash device. */
 const struct upload *peer_server_slowest_upload(const struct peer_server *s);
 /* True if some input waits for the flash device (peer_parked.h). */

@@ -48,8 +48,8 @@ void session_free(struct session *s);
  * can be numbered separately. Call session_reset() before the next datagram.
  */
 struct session *session_new_datagram(struct worker *w, struct conn_row *row);
-/* Limits a new session of the cluster port to the tenant whose key its peer has proved. An empty
- * name has no effect. Returns false if out of memory. */
+/* Limits a new session of the cluster port to the tenant of the key that its peer has proved. An
+ * empty name has no effect. Returns false if out of memory. */
 MUST_CHECK bool session_limit_to_key(struct session *s, const char *tenant);
 /* True if the session has a tenant that no pool names. */
 bool session_lacks_pool(struct session *s);
