@@ -173,6 +173,7 @@ def walks(node):
             "its entries under another id": step(APPLY + 128, scope(*own, ident=bank), now),
             "a scope of its choice": step(APPLY + 128, scope(entry(OWN), flush=False), now,
                                           prefix=OWN),
+            "a flush of its choice": step(APPLY + 128, scope(entry(OWN)), now, prefix=OWN),
         }.items():
             tap.ok(is_denied(got), "a deletion is refused: " + name, got)
         ahead = struct.unpack("<Q", step(STAMP, OWN)[14:22])[0] + 9000 * VERSIONS_PER_MS
@@ -299,6 +300,20 @@ def login_narrows_a_flush():
         tap.is_(read(c.node(0), keys), {**keys, OWN: None}, "reaches only its keys")
 
 
+def flush_stays_within_key_prefix():
+    """A delay needs a scope, and the nodes take none with a prefix of the gateway's choice."""
+    with cluster(1) as (_, c):
+        for tenant, prefix, delayed in (("shop", b"shop:", b"OK"), ("bank", b"secret:", b"OK"),
+                                        ("shop", b"shop:a:", b"CLIENT_ERROR with a tenant's key")):
+            keys = {prefix + b"k": b"1", b"shop:secret:k": b"1"}
+            with c.gateway("--cluster-keys=" + derive(tenant),
+                           "--key-prefix=" + prefix.decode()) as gateway:
+                assert stores(gateway, b"k") and write(c.node(0), keys) == keys
+                tap.ok(gateway.once(b"flush_all 1000\r\n").startswith(delayed), f"{prefix}: delay")
+                tap.is_((gateway.once(b"flush_all\r\n"), read(c.node(0), keys)),
+                        (b"OK\r\n", {**keys, prefix + b"k": None}), f"{prefix}: flush")
+
+
 def relay_gives_no_right():
     """The target verifies the key itself."""
     with cluster(2) as (_, c):
@@ -331,4 +346,5 @@ def wrong_uses_are_refused():
 
 if __name__ == "__main__":
     tap.run([tables_are_covered, node_enforces_the_rights, gateway_serves_as_with_the_cluster_key,
-             login_narrows_a_flush, relay_gives_no_right, wrong_uses_are_refused])
+             login_narrows_a_flush, flush_stays_within_key_prefix, relay_gives_no_right,
+             wrong_uses_are_refused])

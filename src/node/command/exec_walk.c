@@ -106,6 +106,14 @@ walk_begin_as(struct exec_ctx *x, const struct tenant *tenant, const struct key_
         scope->entry[0] = key_scope_entry(prefix, true);
         scope->id = key_scope_digest(scope->entry[0]);
     }
+    /* The nodes take such a flush only as a deletion by prefix, which has no delay. */
+    bool is_free = x->worker->node->settings->has_tenant_key &&
+                   tenant_link_is_free_scope(tenant, prefix, scope);
+
+    if (is_free && asked->delay > 0) {
+        free(scope);
+        return RPL_FLUSH_NO_DELAY;
+    }
     enum reply_code code =
         scope->count > 0
             ? walk_begin(x, asked)
@@ -113,7 +121,7 @@ walk_begin_as(struct exec_ctx *x, const struct tenant *tenant, const struct key_
 
     if (code == RPL_NOTHING) {
         struct key_walk *walk = x->client->walk;
-        bool is_plain = !walk->is_flush && scope->count == 1 &&
+        bool is_plain = (!walk->is_flush || is_free) && scope->count == 1 &&
                         scope->entry[0] == key_scope_entry(prefix, true);
 
         if (tenant) {

@@ -5,7 +5,6 @@
 #include "node/auth/refusal.h"
 #include "node/core/key_rights.h"
 #include "node/core/route.h"
-#include "types/key_scope.h"
 
 #include <stdlib.h>
 
@@ -48,6 +47,20 @@ tenant_link_number(struct slice name)
     return (uint16_t)(store_hash(name) % UINT16_MAX + 1);
 }
 
+static bool
+scope_is_plain(struct slice prefix, const struct key_scope *scope)
+{
+    return scope->count == 1 && scope->entry[0] == key_scope_entry(prefix, true);
+}
+
+bool
+tenant_link_is_free_scope(const struct tenant *t, struct slice prefix,
+                          const struct key_scope *scope)
+{
+    return prefix.len > 0 && scope_is_plain(prefix, scope) &&
+           tenant_right_to_key(t, slice_of(prefix.ptr, prefix.len - 1)) == POOL_RIGHT_WRITE;
+}
+
 /* True if the step is a part of the deletion that the tenant's client would begin here. */
 static bool
 deletion_is_own(const struct tenant *t, struct slice prefix, const struct walk_step *step)
@@ -55,13 +68,11 @@ deletion_is_own(const struct tenant *t, struct slice prefix, const struct walk_s
     struct key_scope scope;
 
     tenant_scope(t, prefix, &scope);
-    bool is_plain = scope.count == 1 && scope.entry[0] == key_scope_entry(prefix, true);
-
     if (!step->has_scope) {
-        return is_plain;
+        return scope_is_plain(prefix, &scope);
     }
-    /* With a free choice of prefixes, it could find a scope that has the id of another's. */
-    if (step->scope.is_flush ? prefix.len > 0 : is_plain || step->scope.due != 0) {
+    if (tenant_link_is_free_scope(t, prefix, &scope) ||
+        (!step->scope.is_flush && step->scope.due != 0)) {
         return false;
     }
     size_t from = step->action == WALK_APPLY && step->cursor < scope.count ? (size_t)step->cursor

@@ -10,6 +10,7 @@
 #pragma once
 #include "node/core/client.h"
 #include "proto/walk_codec.h"
+#include "types/key_scope.h"
 
 /* Returns RPL_OK if a forwarded command may run. Else counts the refusal, and returns its error. */
 enum reply_code tenant_link_admit(struct client *d, struct command *c);
@@ -19,5 +20,10 @@ enum reply_code tenant_link_read_step(struct client *d, struct slice value, stru
  * takes other connections. Returns NULL if they are invalid, or if out of memory. The caller frees
  * the result with free(). */
 struct tenant *tenant_link_act_as(const struct client *d, struct slice args);
+/* True if a key's holder may not use this scope of tenant_scope(), which is then only its prefix.
+ * The pools do not single that prefix out, so the holder could choose one that gives the scope the
+ * id of another tenant's. */
+bool tenant_link_is_free_scope(const struct tenant *t, struct slice prefix,
+                               const struct key_scope *scope);
 /* Returns the number that stands for a tenant in the store's deletions by prefix; not 0. */
 uint16_t tenant_link_number(struct slice name);
