@@ -13,16 +13,18 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import frameworks  # noqa: E402
+import keyrings  # noqa: E402
 import pages  # noqa: E402
 import tap  # noqa: E402
 import tenants  # noqa: E402
-from cluster import Cluster, option  # noqa: E402
+from cluster import option  # noqa: E402
 from machines import read, records, write  # noqa: E402
 from server import wait_until  # noqa: E402
 
 PAGE = pathlib.Path(pages.TOP, "doc", "pools.md").read_text()
 SECTION = PAGE.partition("## Two teams on one cluster")[2].partition("\n## ")[0]
 BLOCK = dict(re.findall(r"^```(\w+)\n(.*?)^```$", SECTION, re.M | re.S))
+STATE = "/var/lib/magpie-gateway/"
 USED = {f.heading: f for f in frameworks.FRAMEWORKS if not f.variant}
 DJANGO = """%s
 from django.conf import settings
@@ -66,19 +68,29 @@ def rails(gateway, code="", options=""):
 
 def options_of(team):
     """Returns the recipe's settings for a gateway."""
-    lines = BLOCK["ini"].replace("shop", team).splitlines()
+    lines = BLOCK["ini"].replace("shop", team).replace(STATE, keyrings.path("")).splitlines()
     return [option(*line.split(" = ")) for line in lines]
 
 
 @contextlib.contextmanager
 def teams():
     """Yields the files, the cluster, and the gateways of the shop and of the blog."""
-    with tenants.files(BLOCK["text"]) as f:
-        f.users.write_text("shop:pw\nblog:pw\n")
-        with Cluster(3, **f.settings) as c, c.gateway(*options_of("shop")) as shop, \
-                c.gateway(*options_of("blog")) as blog:
+    operators = re.search(r"`operators = (\w+)`", SECTION)[1]
+    with tenants.files(BLOCK["text"]) as f, contextlib.ExitStack() as stack:
+        f.users.write_text(f"{operators}:pw\nshop:pw\nblog:pw\n")
+        c = stack.enter_context(keyrings.new_cluster(3, operators=operators, **f.settings))
+        for team in "shop", "blog":
+            words = BLOCK["sh"].replace("shop", team).split()[1:]
+            pathlib.Path(keyrings.path(words[-1])).unlink(missing_ok=True)
+            assert keyrings.ctl(*words[:-2], keyrings.path(0), keyrings.path(words[-1]))[0] == 0
+        with c.gateway(*options_of("shop")) as shop, c.gateway(*options_of("blog")) as blog:
             assert all(wait_until(lambda g=g: frameworks.stores(g)) for g in (shop, blog))
             yield f, c, shop, blog
+
+
+def with_cluster_key(c, *options):
+    """Starts a gateway that is no tenant."""
+    return c.gateway("--cluster-keys=" + keyrings.path(3), *options)
 
 
 def recipe_names_the_file_of_the_unit():
@@ -86,12 +98,13 @@ def recipe_names_the_file_of_the_unit():
     unit = pathlib.Path(pages.TOP, "systemd", "magpied.service.in").read_text()
     path = re.search(r"^@GATEWAY@ExecStart=.* --config=(\S+)", unit, re.M)[1]
     tap.ok("`%s`" % path in SECTION, path)
+    tap.ok(STATE in SECTION and "StateDirectory=magpie@OF@" in unit, "it may write its key")
 
 
 def clearing_harms_no_neighbour():
     """Through gateways that are tenants, and with a login."""
     login = ", " + re.search(r"add `({ namespace.*?)`", SECTION)[1]
-    with teams() as (f, c, shop, blog), c.gateway(f.options[1]) as both, \
+    with teams() as (f, c, shop, blog), with_cluster_key(c, f.options[1]) as both, \
             c.gateway(options_of("shop")[0], options_of("blog")[1]) as wrong:
         guest = tenants.User(both, "blog")
         assert wait_until(lambda: len(write(guest, records(b"blog:", 50))) == 50)
@@ -119,7 +132,8 @@ def wikis_with_one_database_name_share_a_cluster():
         """Stores the value under all keys, and returns the former values."""
         return {wiki.ask(key, value) for key in keys}
 
-    with teams() as (_, c, *gateways), c.gateway() as plain, contextlib.ExitStack() as stack:
+    with teams() as (_, c, *gateways), with_cluster_key(c) as plain, \
+            contextlib.ExitStack() as stack:
         top = stack.enter_context(tempfile.TemporaryDirectory(prefix="magpie-t-"))
         assert wait_until(lambda: frameworks.stores(plain))
         shop, blog, first, second = wikis = [

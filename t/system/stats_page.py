@@ -126,6 +126,8 @@ def page_matches_running_nodes():
         collect(cluster.node(0), shown)
         with cluster.gateway() as gateway, gateway.conn() as conn:
             shown["totals"] |= set(conn.stats(b"totals"))
+        with cluster.gateway("--tenant=shop") as gateway, gateway.conn() as conn:
+            shown["conns"] |= set(conn.stats(b"conns"))
         metrics = web.ask(cluster.node(0), "GET", "/metrics")[2].decode()
     more = collect_compressed(shown)
     metrics += collect_survival() + collect_flash(shown) + (more or "")

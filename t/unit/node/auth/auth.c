@@ -99,7 +99,7 @@ Test(auth, load_counts_the_removed_passwords)
     cr_assert(eq(int, auth_load(a, SLICE("eve:x\nbob:new\nbob:old"), &got, &d), ERR_OK));
     cr_expect(eq(uint, got.removed, 0), "another order, and one more line");
     cr_assert(eq(int, auth_load(a, SLICE("bob:new"), &got, &d), ERR_OK));
-    cr_expect(eq(uint, got.removed, 2), "a password and a user");
+    cr_expect(eq(uint, got.removed, 1), "a password; a removed user loses its connections");
     auth_free(a);
 }
 
