@@ -9,7 +9,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -147,39 +146,6 @@ ring_reread(const struct keyring_file *k, struct keyring *ret, struct err_detail
     return e;
 }
 
-/* Returns 0 or errno.  Syncs before the caller renames: without the file the node cannot rejoin. */
-static int
-file_write(const char *path, struct slice text)
-{
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
-    int error = fd < 0 ? errno : 0;
-    ssize_t n;
-
-    while (error == 0 && text.len > 0) {
-        n = write(fd, text.ptr, text.len);
-        error = n < 0 ? errno : 0;
-        text = slice_from(text, n > 0 ? (size_t)n : 0);
-    }
-    error = error == 0 && fsync(fd) < 0 ? errno : error;
-    if (fd >= 0 && close(fd) < 0 && error == 0) {
-        error = errno;
-    }
-    return error;
-}
-
-/* Makes a rename durable.  Returns 0 or errno. */
-static int
-folder_sync(const char *path)
-{
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int error = fd < 0 || fsync(fd) < 0 ? errno : 0;
-
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    return error;
-}
-
 void
 keyring_file_try(struct keyring_file *k)
 {
@@ -187,8 +153,7 @@ keyring_file_try(struct keyring_file *k)
     int error = ENOMEM;
 
     if (buf_printf(&name, "%s.new", k->path) && buf_add(&name, "", 1)) {
-        (void)unlink(name.ptr);
-        error = file_write(name.ptr, SLICE(""));
+        error = small_file_replace(name.ptr, SLICE(""));
         (void)unlink(name.ptr);
     }
     if (error != 0) {
@@ -204,21 +169,13 @@ keyring_file_try(struct keyring_file *k)
 static bool
 ring_write(const char *path, const struct keyring *ring, const struct keyring *goal)
 {
-    struct buf name = { 0 }, text = { 0 };
+    struct buf text = { 0 };
     int error = ENOMEM;
 
     /* Reserve the full size: a growing buffer would leave copies of keys in freed memory. */
-    if (buf_printf(&name, "%s.new", path) && buf_add(&name, "", 1) &&
-        buf_reserve(&text, FILE_MAX) && keyring_print(ring, &text) &&
+    if (buf_reserve(&text, FILE_MAX) && keyring_print(ring, &text) &&
         goal_print(ring, goal, &text)) {
-        (void)unlink(name.ptr); /* left by an interrupted write */
-        error = file_write(name.ptr, slice_of(text.ptr, text.len));
-        error = error == 0 && rename(name.ptr, path) < 0 ? errno : error;
-        if (error != 0) {
-            (void)unlink(name.ptr);
-        } else {
-            error = folder_sync(dirname(name.ptr));
-        }
+        error = small_file_replace(path, slice_of(text.ptr, text.len));
         explicit_bzero(text.ptr, text.cap);
     }
     if (error != 0) {
@@ -227,7 +184,6 @@ ring_write(const char *path, const struct keyring *ring, const struct keyring *g
                  "rejoin after a restart", path,
                  strerror(error));
     }
-    buf_free(&name);
     buf_free(&text);
     return error == 0;
 }
