@@ -28,11 +28,10 @@ reply_fill(const struct call *c, struct admin_reply *r, struct member_request *q
 {
     bool hides = !r->is_self && c->admin->hides_keys;
     struct slice rest = slice_of(q->replies.ptr, q->replies.len);
-    err_t e =
-        q->error ? q->error
-                 : stat_lists_join(r->commands, &rest,
-                                   hides ? STAT_LISTS_HIDE_ALL : STAT_LISTS_HIDE_NOTHING,
-                                   r->is_self ? SLICE("") : c->admin->key_prefix, &r->rows);
+    err_t e = q->error ? q->error
+                       : stat_lists_join(r->commands, &rest,
+                                         hides ? STAT_LISTS_HIDE_ALL : STAT_LISTS_HIDE_NOTHING,
+                                         r->is_self ? SLICE("") : c->admin->key_prefix, &r->rows);
 
     if (e == ERR_DENIED && !q->error) {
         r->status = admin_status_of_reply(rest, &r->why);

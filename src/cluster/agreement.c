@@ -146,24 +146,32 @@ text_find(const struct rights_news *r, uint32_t digest)
     return NULL;
 }
 
+static void
+text_add(struct rights_news *r, uint32_t digest, const struct rights_news *const known[])
+{
+    for (unsigned i = 0; known[i] != NULL && r->count < RIGHTS_NEWS_ASKED; i++) {
+        const struct rights_news_text *text = text_find(known[i], digest);
+
+        if (text != NULL && text_find(r, digest) == NULL) {
+            r->asked[r->count++] = *text;
+        }
+    }
+}
+
 struct rights_news
 agreement_find_asked(const struct view *v, const struct rights_news *const known[])
 {
     struct rights_news r = { .names = NULL };
 
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        uint32_t digest = n->info.asks.of[CLUSTER_SET_POOLS];
-        const struct rights_news_text *text = NULL;
+        uint32_t pools = n->info.asks.of[CLUSTER_SET_POOLS];
 
-        if (digest == v->config.values.of[CLUSTER_SET_POOLS] || text_find(&r, digest) != NULL ||
-            r.count == RIGHTS_NEWS_ASKED || !(agreement_counts(n) || absent_counts(n))) {
-            continue;
+        if (n->state < MEMBER_DEAD && n->info.weight > 0) {
+            text_add(&r, n->info.operators, known);
         }
-        for (unsigned i = 0; text == NULL && known[i] != NULL; i++) {
-            text = text_find(known[i], digest);
-        }
-        if (text != NULL) {
-            r.asked[r.count++] = *text;
+        if (pools != v->config.values.of[CLUSTER_SET_POOLS] &&
+            (agreement_counts(n) || absent_counts(n))) {
+            text_add(&r, pools, known);
         }
     }
     return r;

@@ -32,8 +32,9 @@ struct agreement {
 };
 
 struct agreement agreement_of(const struct view *v);
-/* Returns the pools that members ask for instead of v->config, as far as the texts are among the
- * known ones. That array ends with NULL. The result has no names. */
+/* Returns the operators of live members, and the pools that members ask for instead of v->config,
+ * as far as the texts are among the known ones. That array ends with NULL. The result has no names.
+ * The operators of a dead member do not count, because only an operator can forget it. */
 struct rights_news agreement_find_asked(const struct view *v,
                                         const struct rights_news *const known[]);
 

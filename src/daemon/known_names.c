@@ -1,5 +1,6 @@
 #include "daemon/known_names.h"
 #include "base/log.h"
+#include "daemon/os/run_marker.h"
 #include "daemon/os/small_file.h"
 #include "node/core/node.h"
 #include "settings/login_names.h"
@@ -14,18 +15,13 @@
 static void
 path_find(struct known_names *k, const struct settings *s)
 {
-    const char *runtime = getenv("RUNTIME_DIRECTORY"); /* systemd separates several by colons */
-    int len = 0;
+    bool has_disk = s->disk.data_dir[0] != '\0' && !settings_is_gateway(s);
 
-    if (s->disk.data_dir[0] != '\0' && !settings_is_gateway(s)) {
-        len = snprintf(k->path, sizeof k->path, "%s/.logins", s->disk.data_dir);
-    } else if (s->ext.memory_file[0] != '\0' && settings_holds_keys(s)) {
-        len = snprintf(k->path, sizeof k->path, "%s.logins", s->ext.memory_file);
-    } else if (runtime != NULL && runtime[0] == '/') {
-        len = snprintf(k->path, sizeof k->path, "%.*s/.logins-%lld", (int)strcspn(runtime, ":"),
-                       runtime, (long long)s->net.port);
+    if (!has_disk && s->ext.memory_file[0] != '\0' && settings_holds_keys(s)) {
+        (void)snprintf(k->path, sizeof k->path, "%s.logins", s->ext.memory_file);
+    } else if (!run_marker_find_path(s, has_disk ? s->disk.data_dir : NULL, "logins", k->path)) {
+        k->path[0] = '\0'; /* the finding crashes_unknown has the remedy */
     }
-    k->path[len > 0 && (size_t)len < sizeof k->path ? len : 0] = '\0';
 }
 
 /* Returns NULL, or why the file is unusable. Its folder may be shared, as /dev/shm is. */

@@ -1,9 +1,10 @@
 /*
  * known_names.h - keeps the known names of logins (settings/login_names.h) over a restart.
  *
- * The file is ".logins" in the data directory, where all releases ignore names with a leading dot.
- * Without one, it is the memory file's name with ".logins", or else ".logins-PORT" in
- * $RUNTIME_DIRECTORY. Main thread. Tested in t/cluster/login_rights.py.
+ * The file "logins" lies beside that of daemon/os/run_marker.h. Without a data directory, a memory
+ * file takes precedence: it is then that file's name with ".logins".
+ *
+ * Main thread. Tested in t/cluster/login_rights.py.
  */
 #pragma once
 #include <limits.h>

@@ -103,7 +103,9 @@ pools_load_next(struct node *n, struct settings *next, const char *path, struct 
                 struct err_detail *d)
 {
     struct cluster_config values;
-    err_t e = text_load(next, path, (struct names){ users, n->pools.asked, n }, d);
+    /* With operators, a wrong name widens no right, and must not hold up the rest of the file. */
+    struct names known = { next->auth.operators[0] == '\0' ? users : NULL, n->pools.asked, n };
+    err_t e = text_load(next, path, known, d);
 
     if (e) {
         return e;
@@ -142,6 +144,7 @@ pools_load_again(struct node *n, struct err_detail *d)
         node_config_begin(n)->pools_text = asked->pools_text;
         e = node_config_commit(n, NULL, d);
         node_config_end(n);
+        pools_load_warn(n);
     }
     secret_free(asked, sizeof *asked);
     return e;
@@ -150,7 +153,7 @@ pools_load_again(struct node *n, struct err_detail *d)
 void
 pools_load_warn(const struct node *n)
 {
-    const struct pools *p = settings_pools(n->settings);
+    const struct pools *p = n->pools.asked;
     struct buf name = { 0 };
 
     for (unsigned i = 0; p != NULL && i < p->tenant_count; i++, name.len = 0) {

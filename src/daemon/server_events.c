@@ -183,7 +183,7 @@ server_require_encryption(struct node *n)
     }
 }
 
-/* Logs changed settings, wakes the threads that cache them, and relays "config spread". */
+/* Saves the known names, and lets the workers close the connections of removed users. */
 static void
 server_follow_logins(struct server *srv)
 {
@@ -196,6 +196,7 @@ server_follow_logins(struct server *srv)
     }
 }
 
+/* Logs changed settings, wakes the threads that cache them, and relays "config spread". */
 static void
 server_follow_settings(struct server *srv)
 {

@@ -7,6 +7,7 @@
 #include "cluster/agreement.h"
 #include "membership/membership_impl.h"
 #include "node/core/node.h"
+#include "settings/login_names.h"
 
 #define CALL_EVERY (USEC_PER_SEC / 2)
 
@@ -42,10 +43,14 @@ void
 membership_rights_on_view(struct membership *c, struct view *v, usec_t now)
 {
     const struct cluster_config *asked = &c->config.asked;
-    struct rights_news own = { .count = asked->pools != NULL,
-                               .asked[0] = { asked->values.of[CLUSTER_SET_POOLS], asked->pools } };
+    struct rights_news own = { .count = c->rights.operators != NULL,
+                               .asked[0] = { c->self.operators, c->rights.operators } };
     const struct rights_news *known[] = { &c->view->rights, &c->rights.heard, &own, NULL };
 
+    if (asked->pools != NULL) {
+        own.asked[own.count++] =
+            (struct rights_news_text){ asked->values.of[CLUSTER_SET_POOLS], asked->pools };
+    }
     v->rights = agreement_find_asked(v, known);
     v->rights.names = names_of(c);
     c->rights.digest = rights_news_digest(&v->rights);
@@ -79,9 +84,13 @@ void
 membership_rights_step(struct membership *c, usec_t now)
 {
     struct membership_rights *s = &c->rights;
+    const char *operators = c->node != NULL ? node_rights_table(c->node)->operators : NULL;
 
     c->view_stale |= c->view->rights.names != names_of(c);
-    if (s->digest != c->self.rights) {
+    if (s->digest != c->self.rights || operators != s->operators) {
+        c->view_stale |= operators != s->operators;
+        s->operators = operators;
+        c->self.operators = cluster_config_pools_digest(login_names_text(operators));
         c->self.rights = s->digest;
         membership_announce(c, now);
     }

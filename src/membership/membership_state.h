@@ -86,8 +86,9 @@ struct membership_config_state {
 
 /* See membership_rights.c. */
 struct membership_rights {
-    struct rights_news heard;  /* by the last push/pull that had other pools */
+    struct rights_news heard;  /* by the last push/pull that had other texts */
     uint32_t           digest; /* of those of the latest view */
+    const char        *operators; /* as announced */
     bool               may_differ; /* from the digest of a member */
     unsigned           called; /* index in the view */
     usec_t             call_at;

@@ -5,8 +5,8 @@
  * item_size_max (4). A config continues with the length (2) and the text of write_levels.
  *
  * If there are pools, their digest (4) ends a config and a member's info. Their text may exceed one
- * TLV, so it follows the config in TLVs of the type CONFIG_CODEC_POOLS. The digest of a
- * member's rights may follow that of its pools, which is then present even if it is 0.
+ * TLV, so it follows the config in TLVs of the type CONFIG_CODEC_POOLS. Further fields of
+ * a member may follow the digest of its pools, which is then present even if it is 0.
  *
  * Rights: the length (4) of each text. The texts follow in the same way, each in TLVs of its own.
  */

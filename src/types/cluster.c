@@ -94,7 +94,7 @@ static size_t
 info_size(const struct member_info *i)
 {
     size_t pools = i->asks.of[CLUSTER_SET_POOLS] != 0 ? 4 : 0;
-    size_t rest = i->guards != 0 ? 4 + 4 + 1 : i->rights != 0 ? 4 + 4 : pools;
+    size_t rest = (i->rights | i->operators | i->guards) != 0 ? 4 + 4 + 1 + 4 : pools;
     size_t asks = cluster_config_is_known(&i->asks) ? CLUSTER_CONFIG_BYTES + 1 + rest : 0;
     size_t optional =
         strlen(i->name) + strlen(i->release) + (i->voter_run != 0 || asks > 0 ? 8 + asks : 0);

@@ -127,6 +127,7 @@ struct member_info {
     uint32_t            unsaved;     /* the set of those that a restart would change */
     uint8_t             search;      /* enum member_search; sent only with asks */
     uint32_t            rights;      /* rights_news_digest() of what it knows; likewise */
+    uint32_t            operators;   /* digest of that setting among those; likewise. 0: not set */
     uint8_t             guards;      /* GUARD_*; likewise. 0: older releases drop them */
 };
 

@@ -7,25 +7,25 @@
 #pragma once
 #include "types/cluster_config.h"
 
-/* Texts of up to 1 MiB each, within GOSSIP_STATE_MAX. A further one applies only at its node. */
-#define RIGHTS_NEWS_ASKED 4U
+#define RIGHTS_NEWS_ASKED 6U  /* texts; a further one applies only at its own node */
+#define RIGHTS_NEWS_LIST  ',' /* starts a text that is the setting operators, and no pools */
 
 /* Zeroed: empty. */
 struct rights_news {
     const char *names; /* settings/login_names.h; NULL: none */
     unsigned count;
-    /* Pools that members ask for, and that are not in force. */
+    /* The operators of live members, and the members' pools that are not in force. */
     struct rights_news_text {
         uint32_t digest; /* cluster_config_pools_digest() */
-        const char *pools;
+        const char *text;
     } asked[RIGHTS_NEWS_ASKED];
 };
 
-/* Returns the i-th text, up to count: the names, and then the pools. */
+/* Returns the i-th text, up to count: the names, and then those of asked. */
 static inline struct slice
 rights_news_text(const struct rights_news *r, unsigned i)
 {
-    const char *text = i == 0 ? r->names : r->asked[i - 1].pools;
+    const char *text = i == 0 ? r->names : r->asked[i - 1].text;
 
     return text != NULL ? slice_of(text, strlen(text)) : SLICE("");
 }

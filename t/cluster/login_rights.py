@@ -43,8 +43,16 @@ def operators_hold_where_the_setting_is_missing():
         s.write(conf="operators = root,shop\n")
         tap.ok(s.has("shop", ALL), "it makes a tenant an operator")
         with connect(s.gateway, "shop") as conn:
-            s.write(conf="operators = root\n")
-            tap.ok(poll(lambda: rights_of(conn) == OF_SHOP), "an open connection follows it back")
+            s.write(1, conf="operators = root\n")
+            tap.ok(poll(lambda: rights_of(conn) == OF_SHOP) and s.has("shop", OF_SHOP),
+                   "one node's setting takes that back everywhere, also from an open connection")
+        s.write(GATEWAY, conf="operators = root,stray\n")
+        tap.ok(s.has("stray", ALL, GATEWAY), "a gateway may have an operator of its own")
+        s.write(GATEWAY, conf="threads = 2\n")
+        s.write(0, conf="operators = root,stray\n")
+        tap.ok(s.has("stray", set()), "at the nodes, a new one waits for all")
+        s.write(1, conf="operators = root,stray\n")
+        tap.ok(s.has("stray", ALL), "and then applies at a gateway without the setting too")
 
 
 def rights_narrow_at_once_and_widen_by_agreement():
@@ -52,7 +60,7 @@ def rights_narrow_at_once_and_widen_by_agreement():
               "operators = root\n") as s:
         s.kill(2)
         final = SHOP + "secret prefix=shop:secret: users=blog\n" + BLOG + WIKI
-        s.write(0, pools=final)
+        s.write(0, pools=final + "late prefix=late: users=late\n")  # its login has not arrived
         of_both = OF_BLOG | {("r", b"shop:secret:k")}
         tap.ok(s.has("blog", of_both) and s.has("shop", writes(b"shop:k")),
                "one node's file narrows them everywhere, beside a dead node")
@@ -83,17 +91,18 @@ def former_tenant_stays_one():
 
 
 def files_remember_tenants():
-    for option, saved in ("--data-dir={}/data", "data/.logins"), ("--memory-file={}/m", "m.logins"):
+    for option, saved in (("--data-dir={}/data", "data/.logins"), ("--memory-file={}/m", "m.logins"),
+                          ("--threads=1", "magpied-*/logins-*")):
         with tenants.files() as f:
             f.users.write_text(users("root", "shop", "blog"))
-            options = *f.options, option.format(f.folder)
+            options = *f.options, option.format(f.folder), "-p", free_ports(1)[0]
             for pools, damage, wanted in ((SHOP + BLOG, None, [ALL, OF_BLOG]),
                                           (SHOP + BLOG.replace("=blog\n", "=Blog\n"), None,
                                            [ALL, set()]), ("", "3bl", [set(), set()])):
                 f.change(pools)
                 if damage:
-                    (f.folder / saved).write_text(damage)
-                with Node(0, *options) as node:
+                    next(f.folder.glob(saved)).write_text(damage)
+                with Node(0, *options, env={"TMPDIR": str(f.folder)}) as node:
                     tap.ok(wait_until(lambda n=node, w=wanted: [
                         rights(n, "root"), rights(n, "blog")] == w), f"{saved}: {pools!r}")
                     tap.ok(not damage or node.logs("it is damaged"), "damage is logged")

@@ -68,7 +68,7 @@ check_message(const struct gossip_message *m)
         break;
     case GOSSIP_RIGHTS:
         assert(m->rights->count <= RIGHTS_NEWS_ASKED &&
-               (m->rights->count == 0 || m->rights->asked[0].pools[0] != '\0'));
+               (m->rights->count == 0 || m->rights->asked[0].text[0] != '\0'));
         break;
     case GOSSIP_RELAYED:
         assert(m->from != m->id && (m->seq == GOSSIP_AGREE || m->seq == GOSSIP_AGREED));

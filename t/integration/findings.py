@@ -475,9 +475,9 @@ def changes():
 
 
 if __name__ == "__main__":
-    if verdicts.run([slow_node, flash, tenants, broken_link, quorum, deaths, links_and_clocks, logins,
-                     changes, seeds, memory_and_connections, encryption, pools_and_prefixes, disk,
-                     gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit,
+    if verdicts.run([slow_node, flash, tenants, broken_link, quorum, deaths, links_and_clocks,
+                     logins, changes, seeds, memory_and_connections, encryption, pools_and_prefixes,
+                     disk, gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit,
                      sole_seed, run_without_a_marker, authorities, suspicion],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),

@@ -176,10 +176,9 @@ gossip_on_greeted(void *arg, bool calls, const struct addr *addr,
 static enum peer_verdict
 tenant_judge(const struct cluster_io *g, const char *name)
 {
-    struct tenant *t = tenant_new(g->config.node, SLICE(""), slice_of(name, strlen(name)));
-    enum tenant_state state = t != NULL ? tenant_follow(t)->state : TENANT_EARLY;
+    enum tenant_state state =
+        tenant_state_of(g->config.node, SLICE(""), slice_of(name, strlen(name)));
 
-    free(t);
     return state == TENANT_NAMED ? PEER_WELCOME : state == TENANT_EARLY ? PEER_BUSY : PEER_TENANT;
 }
 

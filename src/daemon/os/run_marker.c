@@ -60,27 +60,27 @@ folder_make_private(const char *path)
     return S_ISDIR(st.st_mode) && st.st_uid == geteuid() && (st.st_mode & 022) == 0;
 }
 
-/* Sets marker_path, or leaves it empty if no marker is needed. Returns false and errno. */
-static bool
-path_find(const struct settings *s, const char *data_dir)
+bool
+run_marker_find_path(const struct settings *s, const char *data_dir, const char *name,
+                     char out[PATH_MAX])
 {
     const char *runtime = getenv("RUNTIME_DIRECTORY"); /* systemd separates several by colons */
     long long port = s->net.port;
-    size_t size = sizeof marker_path;
+    size_t size = PATH_MAX;
     int len = 0;
 
+    out[0] = '\0';
     if (data_dir != NULL) {
-        len = snprintf(marker_path, size, "%s/.running", data_dir);
+        len = snprintf(out, size, "%s/.%s", data_dir, name);
     } else if (runtime != NULL && runtime[0] == '/') {
-        len = snprintf(marker_path, size, "%.*s/.running-%lld", (int)strcspn(runtime, ":"), runtime,
-                       port);
+        len = snprintf(out, size, "%.*s/.%s-%lld", (int)strcspn(runtime, ":"), runtime, name, port);
     } else if (port >= 0) { /* a server on a random port has no predecessor */
-        len = snprintf(marker_path, size, "%.1000s/magpied-%lu", startup_temporary_folder(),
+        len = snprintf(out, size, "%.1000s/magpied-%lu", startup_temporary_folder(),
                        (unsigned long)geteuid());
-        if (!folder_make_private(marker_path)) {
+        if (!folder_make_private(out)) {
             return false;
         }
-        len += snprintf(marker_path + len, size - (size_t)len, "/running-%lld-%016llx", port,
+        len += snprintf(out + len, size - (size_t)len, "/%s-%lld-%016llx", name, port,
                         (unsigned long long)server_digest(s));
     }
     errno = ENAMETOOLONG;
@@ -91,7 +91,7 @@ bool
 run_marker_open(const struct settings *s, const char *data_dir, usec_t now, struct crash_times *ret)
 {
     const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK;
-    bool has_path = path_find(s, data_dir);
+    bool has_path = run_marker_find_path(s, data_dir, "running", marker_path);
 
     if (marker_path[0] == '\0') {
         return true;

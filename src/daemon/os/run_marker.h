@@ -11,10 +11,15 @@
 #pragma once
 #include "types/crash_times.h"
 
+#include <limits.h>
 #include <stdbool.h>
 
 struct settings;
 
+/* Gets that path, with another word in place of "running". It is empty if the port is random.
+ * Returns false and errno if the folder cannot be used. data_dir may be NULL. */
+bool run_marker_find_path(const struct settings *s, const char *data_dir, const char *name,
+                          char out[PATH_MAX]);
 /* Marks this process as running, and gets the crashes since the last clean stop. data_dir may be
  * NULL. Returns false if the file cannot be used, so that crashes are unknown. Call once. */
 bool run_marker_open(const struct settings *s, const char *data_dir, usec_t now,

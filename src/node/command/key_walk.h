@@ -49,9 +49,9 @@ struct key_walk {
 
     /* A tenant's deletion. */
     const struct node_rights_table *rights; /* that allowed it; NULL: the client is no tenant */
-    uint16_t tenant;           /* stands for its name; not 0 */
-    struct key_scope *scope;   /* takes the place of the prefix, or NULL; owned */
-    bool is_flush;             /* the command is flush_all, and has the following */
+    uint16_t tenant;                        /* stands for its name; not 0 */
+    struct key_scope *scope;                /* takes the place of the prefix, or NULL; owned */
+    bool is_flush;                          /* the command is flush_all, and has the following */
     bool is_quiet;
     uint8_t opcode;
     uint32_t opaque;

@@ -21,8 +21,8 @@ struct gateway_row {
     struct conn_addr from;
     usec_t heard; /* time of the report */
     struct gateway_report report;
-    bool reports_apps;    /* false for an older release */
-    bool is_unrestricted; /* tenant_is_bypassed() there */
+    bool reports_apps;                   /* false for an older release */
+    bool is_unrestricted;                /* tenant_is_bypassed() there */
     char tenant[KEYRING_TENANT_MAX + 1]; /* of the key that it has proved; may be empty */
     struct app_clients clients;
     struct app_findings findings;

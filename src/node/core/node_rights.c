@@ -23,7 +23,7 @@ tenants_add(struct buf *lines, enum login_mark mark, const struct pools *p)
     return ok;
 }
 
-/* A process without the setting goes by the names that all others have had in theirs. */
+/* If no live member has the setting, those names count that all have had in theirs. */
 static bool
 operators_add(struct buf *lines, const struct node_rights_table *t)
 {
@@ -64,10 +64,14 @@ names_extend(struct node_rights_table *t)
 
 /* Write levels move no key from one tenant to another, so they are left out. */
 static const struct node_pools_table *
-asked_get(struct node *n, const char *pools)
+asked_get(struct node *n, const char *text)
 {
-    return node_pools_table_get(&n->pools.tables, n->settings,
-                                &(struct cluster_config){ .pools = pools });
+    static const struct node_pools_table none;
+
+    return text[0] == RIGHTS_NEWS_LIST
+               ? &none
+               : node_pools_table_get(&n->pools.tables, n->settings,
+                                      &(struct cluster_config){ .pools = text });
 }
 
 static bool
@@ -76,30 +80,32 @@ table_fill(struct node *n, struct node_rights_table *t)
     const struct settings *s = n->settings;
     const struct node_rights *r = &n->rights;
     const char *own = n->config.asked.pools;
-    char text[SETTINGS_TEXT_MAX];
-    struct slice operators = login_names_text(settings_text(s, SETTING_operators, text));
+    char list[1 + SETTINGS_TEXT_MAX] = { RIGHTS_NEWS_LIST }, path[SETTINGS_TEXT_MAX];
+    bool has_list = settings_text(s, SETTING_operators, list + 1)[0] != '\0';
 
     *t = (struct node_rights_table){
         .in_force = settings_pools(s),
         .own = n->pools.asked,
         .names = r->names,
-        .operators = operators.len > 0 ? intern_text(operators) : NULL,
+        .operators = has_list ? intern_text(login_names_text(list)) : NULL,
         .knows_pools = r->knows_pools || !settings_has_cluster(s),
     };
-    t->is_isolated = r->is_isolated && settings_text(s, SETTING_pools_file, text)[0] != '\0' &&
+    t->is_isolated = r->is_isolated && settings_text(s, SETTING_pools_file, path)[0] != '\0' &&
                      (t->own == NULL || t->own->tenant_count > 0);
     if (own != NULL && own != s->pools_text && settings_holds_keys(s)) {
         t->asked[RIGHTS_NEWS_ASKED] = t->own; /* before any view has it */
     }
     for (unsigned i = 0; i < r->news.count; i++) {
-        const struct node_pools_table *asked = asked_get(n, r->news.asked[i].pools);
+        const char *text = r->news.asked[i].text;
+        const struct node_pools_table *asked = asked_get(n, text);
 
         if (asked == NULL) {
             return false;
         }
         t->asked[i] = asked->pools;
+        t->lists[i] = text[0] == RIGHTS_NEWS_LIST ? text : NULL;
     }
-    return operators.len == 0 || t->operators != NULL;
+    return !has_list || t->operators != NULL;
 }
 
 static bool
@@ -108,6 +114,7 @@ tables_agree(const struct node_rights_table *a, const struct node_rights_table *
     return a->in_force == b->in_force && a->own == b->own && a->names == b->names &&
            a->operators == b->operators && a->knows_pools == b->knows_pools &&
            a->is_isolated == b->is_isolated &&
+           memcmp((const void *)a->lists, (const void *)b->lists, sizeof a->lists) == 0 &&
            memcmp((const void *)a->asked, (const void *)b->asked, sizeof a->asked) == 0;
 }
 
@@ -180,7 +187,7 @@ void
 node_rights_prepare(struct node *n, const struct view *v)
 {
     for (unsigned i = 0; i < v->rights.count; i++) {
-        (void)asked_get(n, v->rights.asked[i].pools);
+        (void)asked_get(n, v->rights.asked[i].text);
     }
 }
 

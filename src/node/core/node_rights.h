@@ -5,8 +5,9 @@
  *
  * - Rights widen only when the members agree on other pools. Until then, a tenant has what the
  *   pools in force and those of every member give it. A member without any pools is left out.
+ * - Likewise, an operator has to be in the setting operators of every live member that has one.
  * - A name that any pools have named is remembered, so it does not become an operator when they
- *   drop it. So is the setting operators, for the processes that lack it.
+ *   drop it. So are operators, for the case that all members lose that setting.
  *
  * node/core/tenant.h decides for one login. Any thread. Tested in t/cluster/login_rights.py and
  * t/scenarios/rights_edits.py.
@@ -25,7 +26,8 @@ struct node_rights_table {
     const struct pools *own;                          /* of this process's file */
     const struct pools *asked[RIGHTS_NEWS_ASKED + 1]; /* by members, instead of in_force */
     const char *names;                                /* settings/login_names.h */
-    const char *operators;                            /* the setting; NULL if it is empty */
+    const char *operators;                            /* the setting, as in rights_news.h */
+    const char *lists[RIGHTS_NEWS_ASKED];             /* that of live members */
     bool knows_pools;                                 /* false while a member or a gateway starts */
     bool is_isolated; /* its file is for tenants, but it has not found its cluster */
 };

@@ -111,15 +111,38 @@ mark_find(const struct tenant *t, bool *ret_is_closed)
     return mark;
 }
 
-/* Decides for a login that neither the setting operators nor the pools in force name. */
+/* True if the login is in all settings operators that count, and there is one. A gateway or a
+ * witness may also have operators of its own, as long as the members have never limited them. */
+static bool
+login_is_operator(const struct tenant *t)
+{
+    const struct node_rights_table *table = t->table;
+    bool is_own = login_names_list_has(table->operators, t->login);
+    bool is_named = is_own, is_disputed = false, is_closed;
+
+    for (unsigned i = 0; i < RIGHTS_NEWS_ASKED; i++) {
+        bool has = login_names_list_has(table->lists[i], t->login);
+
+        is_named |= has && !table->operators;
+        is_disputed |= table->lists[i] && !has;
+    }
+    return is_named && (!is_disputed || (is_own && !settings_holds_keys(t->node->settings) &&
+                                         mark_find(t, &is_closed) < LOGIN_LIMITED));
+}
+
+/* Decides for a login that is no such operator, and that the pools in force do not name. */
 static enum tenant_state
 stranger_resolve(struct tenant *t)
 {
     const struct node_rights_table *table = t->table;
     bool is_closed;
     enum login_mark mark = mark_find(t, &is_closed);
+    bool has_list = table->operators != NULL;
 
-    if (table->operators || mark == LOGIN_TENANT) {
+    for (unsigned i = 0; i < RIGHTS_NEWS_ASKED; i++) {
+        has_list |= table->lists[i] != NULL;
+    }
+    if (has_list || mark == LOGIN_TENANT) {
         return TENANT_UNNAMED;
     }
     if (is_closed) {
@@ -142,7 +165,7 @@ name_resolve(struct tenant *t, const struct slice *name)
 {
     bool is_login = name == &t->login;
 
-    if (name->len == 0 || (is_login && login_names_list_has(t->table->operators, *name))) {
+    if (name->len == 0 || (is_login && login_is_operator(t))) {
         return TENANT_NONE;
     }
     if (!t->table->knows_pools) {

@@ -1,8 +1,9 @@
 /*
  * tenant.h - tells which keys a client may read and write, by its login and node_rights.h.
  *
- * A login that the setting operators names has all rights. Any other has what the pools give it.
- * Only where no process has had that setting, a login that no pools have ever named has all rights.
+ * A login that the setting operators names, here and at the members, has all rights. Any other has
+ * what the pools give it. Only where no process has had that setting, a login that no pools have
+ * ever named has all rights.
  *
  * A gateway may act as a tenant too; its clients then have only the rights that both have.
  * node/session/rights.h applies the rights to commands.

@@ -1,4 +1,5 @@
 #include "node/session/prefixed_batch.h"
+#include "node/core/key_rights.h"
 #include "node/core/route.h"
 #include "node/forward/admit.h"
 #include "node/forward/sent_keys.h"
@@ -16,18 +17,12 @@ takes_short_names(const struct command *c)
            meta_is_backup_read(c) || meta_is_restore(c);
 }
 
-static bool
-is_discovery(const struct command *c)
-{
-    return (c->op == OP_GET || c->op == OP_GETS) && slice_is(c->key, COMMAND_CLUSTER_KEY);
-}
-
 void
 prefixed_batch_set_key(const struct worker *w, struct command *c)
 {
     if (takes_short_names(c)) {
         c->key = key_namespace_add_listed(w->key_prefix, c->key, c->key_room);
-    } else if (!is_discovery(c)) {
+    } else if (!key_rights_is_discovery(c)) {
         c->key = key_namespace_add(w->key_prefix, c->key, c->key_room);
     }
 }

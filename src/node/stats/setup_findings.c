@@ -60,7 +60,7 @@ guard_check(struct finding_list *l, const struct worker *w, unsigned guard, cons
     bool is_shut = w->node->auth == NULL && node_requires_login(w->node);
 
     for (size_t at = 0; gateway_next(w, &at, &g, &guards);) {
-        if ((guards & guard) != 0) {
+        if ((guards & guard) != 0 && g.tenant[0] == '\0') { /* a team sets no rule for others */
             snprintf(other, sizeof other, "gateway %s", g.report.name);
         }
     }

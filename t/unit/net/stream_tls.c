@@ -115,8 +115,9 @@ static const struct stream_ops talker_ops = {
 
 /* The one key of each side is made of one letter. */
 static bool
-key_find(void *arg, uint64_t id, unsigned char key[TLS_KEY])
+key_find(void *arg, uint64_t id, const char *tenant, unsigned char key[TLS_KEY])
 {
+    (void)tenant;
     memset(key, *(const char *)arg, TLS_KEY);
     return id == 1;
 }
@@ -125,7 +126,7 @@ static bool
 key_first(void *arg, uint64_t *ret_id, unsigned char key[TLS_KEY])
 {
     *ret_id = 1;
-    return key_find(arg, 1, key);
+    return key_find(arg, 1, "", key);
 }
 
 static struct loop loop;

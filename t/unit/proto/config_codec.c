@@ -101,7 +101,7 @@ Test(config_codec, rights_return_whole_and_no_part_of_them_does)
         config_codec_read_rights(&in, slice_of(parts, (size_t)(end - parts) - cut), &read);
         cr_assert_eq(in.bad, cut > 0, "without %zu bytes", cut);
         cr_assert(cut > 0 || (read.count == 2 && strcmp(read.names, names) == 0 &&
-                              strcmp(read.asked[1].pools, "bc") == 0 &&
+                              strcmp(read.asked[1].text, "bc") == 0 &&
                               read.asked[0].digest == cluster_config_pools_digest(SLICE("a"))));
     }
 }

@@ -429,7 +429,7 @@ Test(gossip_codec, voter_run_follows_the_names)
 Test(gossip_codec, guards_follow_the_digest_of_the_pools)
 {
     for (uint32_t digest = 0; digest < 2; digest++) {
-        for (size_t cut = 0; cut < 2; cut++) { /* an older release drops the last byte */
+        for (size_t cut = 0; cut < 2; cut++) { /* an older release drops the last fields */
             struct member_info info = info_plain();
             struct gossip_message m = { .kind = GOSSIP_ALIVE, .info = &info, .id = info.id }, read;
             struct gossip_codec_reader r;
@@ -441,15 +441,17 @@ Test(gossip_codec, guards_follow_the_digest_of_the_pools)
             info.asks.of[CLUSTER_SET_ITEM_SIZE] = 1 << 20;
             info.asks.of[CLUSTER_SET_POOLS] = digest;
             info.guards = GUARD_KNOWN | GUARD_TLS;
+            info.operators = 7;
             info.features &= ~(uint64_t)CLUSTER_NAMED;
             packet_begin(&p);
             packet_tlv(&p, GOSSIP_ALIVE, body + 3,
-                       gossip_codec_write(&m, body, sizeof body) - 3 - cut);
+                       gossip_codec_write(&m, body, sizeof body) - 3 - 5 * cut);
             cr_assert(eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label),
                          GOSSIP_CODEC_OK));
             cr_assert(eq(int, gossip_codec_next(&r, &read), GOSSIP_CODEC_OK));
             cr_expect(eq(u64, read.info->asks.of[CLUSTER_SET_POOLS], digest));
             cr_expect(eq(int, read.info->guards, cut ? 0 : info.guards));
+            cr_expect(eq(u32, read.info->operators, cut ? 0 : 7));
             cr_expect(eq(int, cluster_member_is_stripped(read.info), cut == 1));
         }
     }

@@ -22,8 +22,9 @@ static struct tls_context *contexts[2]; /* of the client and of the server */
 static char piece[PIECE], answer[5 * PIECE];
 
 static bool
-key_find(void *arg, uint64_t id, unsigned char key[TLS_KEY])
+key_find(void *arg, uint64_t id, const char *tenant, unsigned char key[TLS_KEY])
 {
+    (void)tenant;
     (void)arg;
     memset(key, 'k', TLS_KEY);
     return id == 1;
@@ -33,7 +34,7 @@ static bool
 key_first(void *arg, uint64_t *ret_id, unsigned char key[TLS_KEY])
 {
     *ret_id = 1;
-    return key_find(arg, 1, key);
+    return key_find(arg, 1, "", key);
 }
 
 static void
