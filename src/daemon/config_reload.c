@@ -10,6 +10,7 @@
 #include "node/auth/auth.h"
 #include "node/core/node.h"
 #include "node/stats/stats.h"
+#include "settings/login_names.h"
 #include "settings/settings_cluster.h"
 
 #include <stdio.h>
@@ -90,6 +91,20 @@ next_load_users(const struct config_reload *r, struct auth **ret, struct err_det
         return err_set(d, ERR_INVALID, "auth_file: a running daemon (-d) needs an absolute path");
     }
     return auth_file_open(&r->next, ret, d) ? ERR_IO : ERR_OK; /* which the caller retries */
+}
+
+/* A typo would take the rights of all operators away, in the whole cluster. */
+static err_t
+next_check_operators(const struct config_reload *r, struct auth *users, struct err_detail *d)
+{
+    struct slice rest = login_names_text(r->next.auth.operators);
+    bool is_usable = rest.len == 0 || strcmp(rest.ptr, r->last.auth.operators) == 0;
+    struct login_name named;
+
+    while (!is_usable && login_names_take_listed(&rest, &named)) {
+        is_usable = !auth_has_removed(users, named.name);
+    }
+    return is_usable ? ERR_OK : err_set(d, ERR_IO, "operators: none of them is in auth_file");
 }
 
 /* True if the pools have to be read with these settings, because they depend on them. */
@@ -200,6 +215,7 @@ config_reload_run(struct config_reload *r, struct node *n, struct err_detail *d)
     struct auth *users = NULL;
 
     e = e ? e : next_load_users(r, &users, d);
+    e = e ? e : next_check_operators(r, users != NULL ? users : n->auth, d);
     e = e ? e : next_load_pools(r, n, users, d);
     e = e ? e : next_apply(r, n, d);
     if (!e && users != NULL && n->auth == NULL) {

@@ -27,6 +27,7 @@ struct names {
     struct auth *users;
     const struct pools *before; /* the last content, or NULL */
     struct node *node;
+    size_t file_bytes; /* a result */
 };
 
 /* A revoked login must not block other changes. The login of an unknown name may be about to
@@ -70,12 +71,12 @@ file_read(const char *path, char *room, size_t *ret_len, struct err_detail *d)
 
 /* A new tenant must be among the users, if there are any. */
 static err_t
-text_load(struct settings *s, const char *path, struct names known, struct err_detail *d)
+text_load(struct settings *s, const char *path, struct names *known, struct err_detail *d)
 {
     struct pools_file f = { .write_levels = s->cluster.write_levels,
                             .write_level = (enum write_level)s->cluster.write_level,
                             .has_user = name_is_known,
-                            .arg = &known };
+                            .arg = known };
     struct err_detail why = { "out of memory" };
 
     s->pools_text = NULL;
@@ -86,6 +87,7 @@ text_load(struct settings *s, const char *path, struct names known, struct err_d
     err_t e = room == NULL ? ERR_NOMEM : file_read(path, room, &f.text.len, &why);
 
     f.text.ptr = room;
+    known->file_bytes = f.text.len;
     e = e ? e : pools_file_normalize(&f, &s->pools_text, &why);
     free(room);
     /* The users or the levels that the file needs may be the next to change. */
@@ -95,7 +97,7 @@ text_load(struct settings *s, const char *path, struct names known, struct err_d
 err_t
 pools_load(struct settings *s, struct err_detail *d)
 {
-    return text_load(s, s->cluster.pools_file, (struct names){ .users = NULL }, d);
+    return text_load(s, s->cluster.pools_file, &(struct names){ .users = NULL }, d);
 }
 
 err_t
@@ -104,8 +106,8 @@ pools_load_next(struct node *n, struct settings *next, const char *path, struct 
 {
     struct cluster_config values;
     /* With operators, a wrong name widens no right, and must not hold up the rest of the file. */
-    struct names known = { next->auth.operators[0] == '\0' ? users : NULL, n->pools.asked, n };
-    err_t e = text_load(next, path, known, d);
+    struct names known = { next->auth.operators[0] == '\0' ? users : NULL, n->pools.asked, n, 0 };
+    err_t e = text_load(next, path, &known, d);
 
     if (e) {
         return e;
@@ -118,10 +120,11 @@ pools_load_next(struct node *n, struct settings *next, const char *path, struct 
     }
     const struct pools *now = n->pools.asked;
 
-    if (next->pools_text == NULL && now != NULL && now->tenant_count > 0) {
+    /* A lost line or a truncated file is no decision, unlike pools that are commented out. */
+    if (known.file_bytes == 0 && now != NULL && now->tenant_count > 0) {
         return err_set(d, ERR_IO,
-                       "pools_file: without pools, all tenants would lose their rights; first "
-                       "remove the users from the pools");
+                       "pools_file: without pools, all tenants would lose their rights; if "
+                       "that is intended, leave a comment in the file first");
     }
     return ERR_OK;
 }

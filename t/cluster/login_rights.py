@@ -32,6 +32,8 @@ def operators_hold_where_the_setting_is_missing():
         tap.ok("the login stray has all rights" in findings(s.gateway), "that is a finding")
         tap.ok(b"own login" in s.server(0).once(b"config set operators=rooot\r\n"),
                "config set does not lock its client out")
+        s.write(0, conf="operators = rooot\n")
+        tap.ok(s.server(0).logs("none of them is in auth_file"), "nor does a typo in the file")
         s.write(0, conf="operators = root\n")
         tap.ok(s.has("stray", set()), "one node's setting ends that everywhere")
         tap.ok(s.has("root", ALL) and s.has("shop", OF_SHOP), "the others keep theirs")
@@ -71,6 +73,11 @@ def rights_narrow_at_once_and_widen_by_agreement():
         s.kill(GATEWAY)
         s.start(GATEWAY)
         tap.ok(s.has("blog", of_both), "a new gateway learns them")
+        s.write(1, pools="# none\n")
+        tap.ok(s.server(1).logs("asks for pools_file") and s.has("blog", of_both),
+               "a node without pools is left out")
+        s.write(0, pools="# none\n")
+        tap.ok(s.has("blog", set()), "unless no live node has any")
         s.write(pools=final)
         s.start(2)
         tap.ok(s.has("wiki", writes(b"wiki:k")) and

@@ -249,6 +249,19 @@ def logins():
         shows(server, gone="operators_missing login_without_rights")
 
 
+def narrowed_tenant():
+    """One node has a typo in a prefix."""
+    good = "shop prefix=shop: users=shop\n"
+    pools = path(good)
+    with Cluster(1, pools_file=path(good), **NAMED) as c:
+        c.add(pools_file=pools)
+        c.agree()
+        pools.write_text(good.replace("=shop:", "=shpo:"))
+        shows(c.node(0), "tenant_narrowed")
+        pools.write_text(good)
+        shows(c.node(0), gone="tenant_narrowed")
+
+
 def gateway_that_is_not_asked():
     """It pings each node only every 10 s.  Then it has more findings than a report has room for."""
     names = [f"team{number}" for number in range(8)]
@@ -478,7 +491,7 @@ if __name__ == "__main__":
     if verdicts.run([slow_node, flash, tenants, broken_link, quorum, deaths, links_and_clocks,
                      logins, changes, seeds, memory_and_connections, encryption, pools_and_prefixes,
                      disk, gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit,
-                     sole_seed, run_without_a_marker, authorities, suspicion],
+                     sole_seed, run_without_a_marker, authorities, suspicion, narrowed_tenant],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")

@@ -4,7 +4,8 @@
  * Invariant: knowledge that is missing, late or disputed never widens a right.
  *
  * - Rights widen only when the members agree on other pools. Until then, a tenant has what the
- *   pools in force and those of every member give it. A member without any pools is left out.
+ *   pools in force and those of every member give it. A member without any pools is left out,
+ *   unless no live member has any.
  * - Likewise, an operator has to be in the setting operators of every live member that has one.
  * - A name that any pools have named is remembered, so it does not become an operator when they
  *   drop it. So are operators, for the case that all members lose that setting.
@@ -29,6 +30,7 @@ struct node_rights_table {
     const char *operators;                            /* the setting, as in rights_news.h */
     const char *lists[RIGHTS_NEWS_ASKED];             /* that of live members */
     bool knows_pools;                                 /* false while a member or a gateway starts */
+    bool is_revoked;                                  /* no live member asks for any pools */
     bool is_isolated; /* its file is for tenants, but it has not found its cluster */
 };
 
@@ -39,7 +41,7 @@ struct node_rights {
     struct node_rights_table *tables;
     struct rights_news news; /* of that view */
     const char *names;
-    bool knows_pools, is_isolated;
+    bool knows_pools, is_revoked, is_isolated;
 };
 
 /* Follows the node's settings and pools. If out of memory, no login has any right until the next

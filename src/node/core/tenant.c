@@ -89,7 +89,7 @@ limits_narrow(struct tenant *t, const struct slice *name)
             return TENANT_UNNAMED;
         }
     }
-    return TENANT_NAMED;
+    return t->table->is_revoked ? TENANT_UNNAMED : TENANT_NAMED;
 }
 
 /* Returns the login's mark. *ret_is_closed: some process has had the setting operators. */
@@ -197,6 +197,29 @@ tenant_state_of(const struct node *n, struct slice login, struct slice forced)
 
     tenant_resolve(&t);
     return t.state;
+}
+
+bool
+tenant_is_narrowed(const struct node *n, struct slice name)
+{
+    struct tenant t = { .node = n, .login = SLICE(""), .forced = name };
+
+    tenant_resolve(&t);
+    const struct tenant_limit *agreed = &t.limit[0];
+    bool has_less = t.state == TENANT_UNNAMED;
+
+    /* A right changes only at a prefix of some table. */
+    for (const struct tenant_limit *l = t.limit; t.limit_count > 1 && l < t.limit + t.limit_count;
+         l++) {
+        has_less |= tenant_right_to_key(&t, SLICE("")) < agreed->as->right[POOLS_DEFAULT];
+        for (unsigned i = 0; i < l->pools->prefix_count && !has_less; i++) {
+            struct slice key = l->pools->prefix[i].bytes;
+
+            has_less =
+                tenant_right_to_key(&t, key) < agreed->as->right[pools_id_of(agreed->pools, key)];
+        }
+    }
+    return has_less;
 }
 
 const struct tenant *

@@ -53,6 +53,8 @@ struct slice tenant_of_gateway(const struct node *n);
 bool tenant_is_bypassed(const struct node *n);
 /* Returns the state that a client with these names has now. Any thread. */
 enum tenant_state tenant_state_of(const struct node *n, struct slice login, struct slice forced);
+/* True if a tenant of the pools in force lacks one of those rights. Slow. Any thread. */
+bool tenant_is_narrowed(const struct node *n, struct slice name);
 /* Follows a change of the rights. Returns t, or NULL if it has all rights. NULL is allowed. */
 const struct tenant *tenant_follow(struct tenant *t);
 

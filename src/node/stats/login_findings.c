@@ -24,6 +24,22 @@ users_check(struct finding_list *l, const struct node *n, bool names_operators)
     }
 }
 
+static void
+tenants_check(struct finding_list *l, const struct node *n, const struct node_rights_table *t)
+{
+    bool is_disputed = t->is_revoked;
+
+    for (unsigned i = 0; i <= RIGHTS_NEWS_ASKED; i++) {
+        is_disputed |= t->asked[i] != NULL;
+    }
+    for (unsigned i = 0; is_disputed && i < t->in_force->tenant_count; i++) {
+        if (tenant_is_narrowed(n, t->in_force->tenant[i].name)) {
+            finding_list_add(l, FINDING_tenant_narrowed, 0, "%.*s",
+                             FINDING_LIST_ARG(t->in_force->tenant[i].name));
+        }
+    }
+}
+
 void
 login_findings_add(struct finding_list *l, const struct node *n)
 {
@@ -33,6 +49,9 @@ login_findings_add(struct finding_list *l, const struct node *n)
 
     if (forced.len > 0 && tenant_state_of(n, SLICE(""), forced) == TENANT_UNNAMED) {
         finding_list_add(l, FINDING_tenant_unnamed, 0, "%.*s", FINDING_LIST_ARG(forced));
+    }
+    if (t->in_force != NULL && !l->is_gateway) {
+        tenants_check(l, n, t);
     }
     if (n->auth == NULL || t->names == NULL || !t->knows_pools) {
         return;
