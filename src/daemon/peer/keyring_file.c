@@ -36,6 +36,7 @@ struct keyring_file {
     bool            is_resumed; /* wanted is from before the start */
     uint64_t        retired[RETIRED_MAX];
     size_t          retired_count; /* including the forgotten ones */
+    struct timespec first_mtime;   /* of the file at the start */
 };
 
 /* -- the file ---------------------------------------------------------------------------------- */
@@ -195,6 +196,7 @@ keyring_file_open(const char *path, const char *cluster, struct keyring_file **r
                   struct err_detail *d)
 {
     struct keyring ring, goal = { 0 };
+    struct stat st;
     err_t e = ring_read(path, &ring, &goal, d);
     struct keyring_file *k = e ? NULL : secret_new(sizeof *k);
 
@@ -208,6 +210,7 @@ keyring_file_open(const char *path, const char *cluster, struct keyring_file **r
         k->wanted = goal;
     }
     k->is_resumed = k->wanted.count > 0;
+    k->first_mtime = stat(path, &st) == 0 ? st.st_mtim : k->first_mtime;
     (void)pthread_mutex_init(&k->lock, NULL);
     *ret = k;
     return ERR_OK;
@@ -234,10 +237,46 @@ keyring_file_tenant(const struct keyring_file *k)
     return k != NULL ? k->tenant : "";
 }
 
+/* Finds the tenant that the file names now; a missing or invalid file counts as k's.  Returns false
+ * if the file has been replaced by one that this process may not read. */
+static bool
+file_tenant(const struct keyring_file *k, char ret[KEYRING_TENANT_MAX + 1])
+{
+    char text[FILE_MAX];
+    struct err_detail unused;
+    struct keyring ring;
+    struct stat st;
+    size_t len = 0;
+    err_t e = file_read(k->path, text, &len, &st);
+    bool is_hidden = e == ERR_IO && errno == EACCES && stat(k->path, &st) == 0 &&
+                     memcmp(&st.st_mtim, &k->first_mtime, sizeof st.st_mtim) != 0;
+
+    e = e ? e : keyring_parse(slice_of(text, len), &ring, &unused);
+    memcpy(ret, e ? k->tenant : ring.tenant, sizeof k->tenant);
+    secret_wipe(text, sizeof text);
+    secret_wipe(&ring, sizeof ring);
+    return !is_hidden;
+}
+
+/* A file that awaits a restart keeps its tenant, and never gets the cluster's keys. */
 static void
 ring_save(struct keyring_file *k)
 {
-    k->saved = ring_write(k->path, &k->ring, &k->wanted);
+    char tenant[sizeof k->tenant];
+    struct keyring derived;
+    bool is_known = file_tenant(k, tenant);
+
+    if (is_known && strcmp(tenant, k->tenant) == 0) {
+        k->saved = ring_write(k->path, &k->ring, &k->wanted);
+    } else if (is_known && keyring_derive(&k->ring, tenant, &derived)) {
+        k->saved = ring_write(k->path, &derived, &(struct keyring){ 0 });
+        secret_wipe(&derived, sizeof derived);
+    } else {
+        log_line(LOG_LEVEL_WARNING,
+                 "cluster_keys: %.150s is unreadable or for another tenant, so it does not get the "
+                 "changed keys; replace it before a restart", k->path);
+        k->saved = false;
+    }
     if (k->saved) {
         k->file = keyring_digest(&k->ring);
     }

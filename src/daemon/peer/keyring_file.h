@@ -40,7 +40,8 @@ const struct keyring *keyring_file_wanted(const struct keyring_file *k);
 /* True if the goal is from before the start.  It may be outdated or unknown to the cluster, so it
  * must wait for contact with a member.  Owner thread. */
 bool keyring_file_is_resumed(const struct keyring_file *k);
-/* Installs and saves the key ring.  Logs errors.  Owner thread. */
+/* Installs and saves the key ring.  A file that now names another tenant gets that tenant's keys,
+ * or stays as it is if they cannot be derived.  Logs errors.  Owner thread. */
 void keyring_file_take(struct keyring_file *k, const struct keyring *ring);
 /* True if the keys in use have failed to reach the file.  k may be NULL.  Owner thread. */
 bool keyring_file_is_outdated(const struct keyring_file *k);
