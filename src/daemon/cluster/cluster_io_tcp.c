@@ -16,7 +16,7 @@
 #include "net/sockaddr.h"
 #include "net/socket.h"
 #include "node/core/gateway_table.h"
-#include "node/core/tenant.h"
+#include "node/core/node.h"
 #include "node/core/worker.h"
 
 #include <errno.h>
@@ -173,13 +173,18 @@ gossip_on_greeted(void *arg, bool calls, const struct addr *addr,
 
 /* -- gateways with a tenant's key -------------------------------------------------------------- */
 
+/* Only the pools in force end a key.  While a member's file lacks the tenant, its commands are
+ * refused, but its gateways must still follow rotations. */
 static enum peer_verdict
 tenant_judge(const struct cluster_io *g, const char *name)
 {
-    enum tenant_state state =
-        tenant_state_of(g->config.node, SLICE(""), slice_of(name, strlen(name)));
+    const struct node_rights_table *t = node_rights_table(g->config.node);
 
-    return state == TENANT_NAMED ? PEER_WELCOME : state == TENANT_EARLY ? PEER_BUSY : PEER_TENANT;
+    if (!t->knows_pools) {
+        return PEER_BUSY;
+    }
+    return pools_find_tenant(t->in_force, slice_of(name, strlen(name))) ? PEER_WELCOME
+                                                                        : PEER_TENANT;
 }
 
 /* Any other purpose is closed to tenants.  The target of a relay checks the key again. */

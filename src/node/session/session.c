@@ -88,7 +88,7 @@ session_lacks_pool(struct session *s)
 {
     const struct tenant *t = tenant_follow(s->client_state.tenant);
 
-    return t && t->state != TENANT_NAMED;
+    return t && (t->state == TENANT_EARLY || !pools_find_tenant(t->table->in_force, t->forced));
 }
 
 struct session *

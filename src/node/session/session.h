@@ -51,7 +51,7 @@ struct session *session_new_datagram(struct worker *w, struct conn_row *row);
 /* Limits a new session of the cluster port to the tenant of the key that its peer has proved. An
  * empty name has no effect. Returns false if out of memory. */
 MUST_CHECK bool session_limit_to_key(struct session *s, const char *tenant);
-/* True if the session has a tenant that no pool names. */
+/* True if the session is limited to a tenant's key, and the pools in force lack that tenant. */
 bool session_lacks_pool(struct session *s);
 bool session_is_datagram(const struct session *s);
 /* Drops input, replies, parser state and forwarded requests. Releases the worker's buffers. */

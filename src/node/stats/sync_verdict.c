@@ -4,6 +4,7 @@
 #include "cluster/quorum_status.h"
 #include "membership/membership.h"
 #include "membership/membership_progress.h"
+#include "node/core/tenant.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/link_stats.h"
 #include "node/peer/peers.h"
@@ -203,7 +204,9 @@ verdict_decide(struct walk *k, const struct node *n, enum agreement_state settin
     links_judge(k, n, v->is_gateway ? 1 : n->worker_count);
     s->is_isolated = isolation_holds(v);
     if (v->is_gateway) {
-        s->is_ready = k->working > 0;
+        s->is_ready =
+            k->working > 0 && (!n->settings->has_tenant_key ||
+                               tenant_state_of(n, SLICE(""), tenant_of_gateway(n)) == TENANT_NAMED);
         s->is_isolated |= reply_is_error(gateway_inbox_explain(&n->inbox, RPL_OK));
     } else {
         records_judge(n, v, s);
