@@ -16,6 +16,7 @@
 #include "daemon/renewal.h"
 #include "node/auth/auth.h"
 #include "node/core/node.h"
+#include "node/stats/own_findings.h"
 #include "node/stats/watch.h"
 #include "store/store.h"
 #include "store/store_admin.h"
@@ -204,6 +205,8 @@ server_follow_settings(struct server *srv)
 
     n->config.unsaved[SETTING_cluster_keys] =
         keyring_file_is_outdated(peer_auth_keys(srv->peer_auth));
+    own_findings_set(n, FINDING_key_retired,
+                     keyring_file_refuses_retired(peer_auth_keys(srv->peer_auth)));
     if (peer_auth_take_demand(srv->peer_auth)) {
         server_require_encryption(n);
     }

@@ -154,14 +154,14 @@ behind_text(const struct ring *r, char out[BEHIND_MAX])
     return out;
 }
 
-/* Takes the next member that cannot write its key file. */
+/* Takes the value of the next row with this name. */
 static bool
-unsaved_next(struct slice *rest, struct slice *ret)
+row_next(struct slice *rest, const char *wanted, struct slice *ret)
 {
     struct slice name;
 
     while (stat_rows_next(rest, &name, ret)) {
-        if (slice_is(name, "unsaved")) {
+        if (slice_is(name, wanted)) {
             return true;
         }
     }
@@ -179,7 +179,7 @@ list_say(const struct text_table *t, const struct ring *ring, struct slice rows,
     text_table_json(&s.json, "keys", t);
     json_put_int(&s.json, "behind", (int64_t)ring->behind);
     json_open(&s.json, "unsaved", '[');
-    while (unsaved_next(&rows, &node)) {
+    while (row_next(&rows, "unsaved", &node)) {
         json_put_string(&s.json, NULL, node);
     }
     json_close(&s.json, ']');
@@ -198,7 +198,7 @@ list_print(const struct text_table *t, const struct ring *ring, struct slice row
     if (ring->behind > 0) {
         puts(behind_text(ring, text));
     }
-    while (unsaved_next(&rows, &node)) {
+    while (row_next(&rows, "unsaved", &node)) {
         printf("%.*s cannot write its key file and will lose new keys at a restart; see its "
                "log\n", (int)node.len, node.ptr);
     }
@@ -306,19 +306,24 @@ ring_change(struct subcommand_call *c, const char *what, const char *id, const s
     return e ? e : ring_wait(c, want, ret, d);
 }
 
-/* Fails if a member cannot write its key file, because it could not rejoin after a restart. */
+/* Fails if a member cannot write its key file, because it could not rejoin after a restart.  Else
+ * names the gateways that the removal of the old keys locks out. */
 static err_t
-ring_is_saved(struct subcommand_call *c, struct err_detail *d)
+removal_check(struct subcommand_call *c, struct err_detail *d)
 {
     struct buf rows = { 0 };
     err_t e = stat_query_ask(&c->link, "cluster keys list", &rows, d);
     struct slice rest = stat_query_of(&rows), node;
 
-    if (!e && unsaved_next(&rest, &node)) {
+    if (!e && row_next(&rest, "unsaved", &node)) {
         e = err_set(d, ERR_DENIED,
                     "%.*s cannot write its key file; the old keys stay so that it can restart. Fix "
                     "the cause in its log, then rotate again",
                     (int)node.len, node.ptr);
+    }
+    for (rest = stat_query_of(&rows); !e && row_next(&rest, "skipped", &node);) {
+        fprintf(stderr, "magpiectl: gateway %.*s is left behind; derive its tenant's file again\n",
+                (int)node.len, node.ptr);
     }
     buf_free(&rows);
     return e;
@@ -342,7 +347,7 @@ keys_rotate(struct subcommand_call *c, struct err_detail *d)
     memcpy(fresh, now.id[old.count], sizeof fresh);
     want.first = fresh;
     e = ring_change(c, "use", fresh, &want, &now, d);
-    e = e ? e : ring_is_saved(c, d);
+    e = e ? e : removal_check(c, d);
     for (unsigned i = 0; !e && i < old.count; i++) {
         want.count--;
         e = ring_change(c, "remove", old.id[i], &want, &now, d);

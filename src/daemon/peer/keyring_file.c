@@ -18,7 +18,8 @@
 #define FILE_MAX   8192            /* bytes: eight keys and comments */
 #define PEERS_TEXT "magpie peers " /* key derivation label; the cluster name follows */
 
-#define RETIRED_MAX 256 /* ids of removed keys; the oldest is forgotten */
+#define RETIRED_MAX   256 /* ids of removed keys; the oldest is forgotten */
+#define REFUSAL_LASTS (5 * USEC_PER_SEC) /* a gateway retries every second */
 
 /* Starts each line of the goal of a rotation: a comment, so that releases up to 0.3.0 skip it.
  * The number is the digest of the file's keys, so that editing them cancels the goal. */
@@ -28,7 +29,7 @@ struct keyring_file {
     const char     *path;
     const char     *cluster;
     char            tenant[KEYRING_TENANT_MAX + 1];
-    pthread_mutex_t lock; /* protects ring, which only the owner thread changes */
+    pthread_mutex_t lock; /* protects ring and retired, which only the owner thread changes */
     struct keyring  ring;
     struct keyring  wanted; /* the goal of a rotation; empty: none */
     uint32_t        file; /* keyring_digest() of what the file holds */
@@ -36,6 +37,7 @@ struct keyring_file {
     bool            is_resumed; /* wanted is from before the start */
     uint64_t        retired[RETIRED_MAX];
     size_t          retired_count; /* including the forgotten ones */
+    _Atomic(usec_t) refused_until; /* a peer has presented a retired key */
     struct timespec first_mtime;   /* of the file at the start */
 };
 
@@ -388,12 +390,12 @@ keyring_file_take(struct keyring_file *k, const struct keyring *ring)
     if (!ring_is_stage(k, ring)) {
         k->wanted = (struct keyring){ 0 };
     }
+    (void)pthread_mutex_lock(&k->lock);
     for (unsigned i = 0; i < k->ring.count; i++) {
         if (keyring_find(ring, k->ring.key[i].id) == NULL) {
             k->retired[k->retired_count++ % RETIRED_MAX] = k->ring.key[i].id;
         }
     }
-    (void)pthread_mutex_lock(&k->lock);
     k->ring = *ring;
     (void)pthread_mutex_unlock(&k->lock);
     ring_save(k);
@@ -443,8 +445,19 @@ keyring_file_find(void *arg, uint64_t id, const char *tenant, unsigned char key[
                 key_make(k, keyring_find(&derived, id), key);
         secret_wipe(&derived, sizeof derived);
     }
+    for (size_t i = 0; !found && i < k->retired_count && i < RETIRED_MAX; i++) {
+        if (k->retired[i] == id) {
+            k->refused_until = clock_now() + REFUSAL_LASTS;
+        }
+    }
     (void)pthread_mutex_unlock(&k->lock);
     return found;
+}
+
+bool
+keyring_file_refuses_retired(const struct keyring_file *k)
+{
+    return k != NULL && clock_now() < k->refused_until;
 }
 
 bool

@@ -47,6 +47,9 @@ void keyring_file_take(struct keyring_file *k, const struct keyring *ring);
 bool keyring_file_is_outdated(const struct keyring_file *k);
 /* False if the last write attempt failed.  Owner thread. */
 bool keyring_file_are_saved(const struct keyring_file *k);
+/* True if a peer has just presented the id of a key that this process has removed.  That proves
+ * nothing, because the key is gone and ids are not secret.  k may be NULL.  Any thread. */
+bool keyring_file_refuses_retired(const struct keyring_file *k);
 
 /* Callbacks for struct tls_keys (net/tls/tls.h); arg is the struct keyring_file.  They return
  * derived keys, never those of the ring.  Any thread. */

@@ -7,6 +7,9 @@ static enum reply_code
 reason_of(const struct tenant *t, struct slice key_prefix, struct slice key)
 {
     if (t->state != TENANT_NAMED) {
+        if (gateway_inbox_explain(&t->node->inbox, RPL_OK) == RPL_GATEWAY_TENANT_KEYS) {
+            return RPL_GATEWAY_TENANT_KEYS; /* the pools that it knows may be outdated */
+        }
         return t->state == TENANT_EARLY ? RPL_TENANT_EARLY : RPL_TENANT_UNNAMED;
     }
     if (key.len == 0) {

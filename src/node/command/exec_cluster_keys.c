@@ -71,15 +71,21 @@ members_list(const struct view *v, struct buf *b)
 
 /* Finds the next gateway with other keys. A frozen one counts, or it would be locked out. */
 static bool
-gateway_next_behind(const struct worker *w, size_t *cursor, struct gateway_row *ret)
+gateway_next_differing(const struct worker *w, size_t *cursor, struct gateway_row *ret)
 {
     while (w->view && gateway_table_next(w->node->gateways, cursor, ret)) {
-        if (gateway_table_is_behind(ret, w->view->node[w->view->self].info.keys,
-                                    w->now - w->node->keys.changed_at)) {
+        if (ret->report.keys != w->view->node[w->view->self].info.keys) {
             return true;
         }
     }
     return false;
+}
+
+static bool
+gateway_is_awaited(const struct worker *w, const struct gateway_row *row)
+{
+    return gateway_table_is_behind(row, w->view->node[w->view->self].info.keys,
+                                   w->now - w->node->keys.changed_at);
 }
 
 /* Returns how many members and gateways have other keys. */
@@ -89,8 +95,8 @@ behind_count(const struct worker *w)
     int64_t count = metric_get(&w->node->shared, M_CLUSTER_KEYS_BEHIND);
     struct gateway_row row;
 
-    for (size_t at = 0; gateway_next_behind(w, &at, &row);) {
-        count++;
+    for (size_t at = 0; gateway_next_differing(w, &at, &row);) {
+        count += gateway_is_awaited(w, &row);
     }
     return count;
 }
@@ -113,8 +119,9 @@ keys_list(struct worker *w, struct reply *r)
                                    i == 0 ? "seals" : "opens");
     }
     ok = ok && (!w->view || w->view->self == VIEW_NO_NODE || members_list(w->view, b));
-    for (size_t at = 0; ok && gateway_next_behind(w, &at, &row);) {
-        ok = buf_printf(b, "STAT without %s\r\n", row.report.name);
+    for (size_t at = 0; ok && gateway_next_differing(w, &at, &row);) {
+        ok = buf_printf(b, "STAT %s %s\r\n", gateway_is_awaited(w, &row) ? "without" : "skipped",
+                        row.report.name);
     }
     if (ok && buf_printf(b, "STAT behind %lld\r\nSTAT encrypt %s\r\nEND\r\n",
                          (long long)behind_count(w), encrypt)) {
