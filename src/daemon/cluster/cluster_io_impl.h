@@ -94,6 +94,9 @@ void cluster_io_keys_warn_if_dropped(const struct node *n, const struct keyring 
 /* cluster_io_tcp.c.  Describes a failed connection.  Except for plain I/O errors, the text follows
  * "it". */
 const char *cluster_io_failure_text(const struct view *v, const struct cluster_conns_result *r);
+/* Returns the problem that a gateway's failed push/pull shows; RPL_GATEWAY_LOST if the node may be
+ * down. */
+enum reply_code cluster_io_failure_reply(const struct cluster_conns_result *r);
 extern const struct cluster_conns_ops cluster_io_tcp_ops;
 
 /* cluster_io_search.c.  Judges isolation and seeds after a change.  The callback of g->search. */

@@ -309,6 +309,26 @@ cluster_io_failure_text(const struct view *v, const struct cluster_conns_result 
     return "";
 }
 
+enum reply_code
+cluster_io_failure_reply(const struct cluster_conns_result *r)
+{
+    static const enum reply_code refusal[] = {
+        [PEER_WELCOME] = RPL_GATEWAY_LOST,    [PEER_LABEL] = RPL_GATEWAY_NAME,
+        [PEER_VERSION] = RPL_GATEWAY_VERSION, [PEER_BUSY] = RPL_GATEWAY_EARLY,
+        [PEER_SELF] = RPL_GATEWAY_LOST,       [PEER_PLAIN] = RPL_GATEWAY_PLAIN,
+        [PEER_KEY] = RPL_GATEWAY_KEYS,        [PEER_TENANT] = RPL_GATEWAY_TENANT,
+    };
+
+    if (r->end == CLUSTER_CONNS_REFUSED) {
+        return refusal[r->hello.verdict];
+    }
+    if (r->end == CLUSTER_CONNS_FOREIGN) {
+        return RPL_GATEWAY_PORT;
+    }
+    return r->end == CLUSTER_CONNS_UNTRUSTED && r->error == EPROTO ? RPL_GATEWAY_KEYS
+                                                                   : RPL_GATEWAY_LOST;
+}
+
 /* True if a node answered but rejected this node's keys or certificate. */
 static bool
 is_shut_out(const struct cluster_conns_result *r)

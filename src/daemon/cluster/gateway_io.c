@@ -11,6 +11,7 @@
 #include "gateway/gateway.h"
 #include "node/core/gateway_table.h"
 #include "node/core/node.h"
+#include "node/core/tenant.h"
 #include "proto/gossip_codec.h"
 
 #include <errno.h>
@@ -23,6 +24,7 @@
 #define LOG_EVERY   (60 * USEC_PER_SEC)
 #define CAUSE_LASTS (5 * USEC_PER_SEC) /* after the answer that has shown it */
 #define LINKS_WAIT  (3 * USEC_PER_SEC) /* from a ring to the first pong, at most */
+#define REDIAL_WAIT USEC_PER_SEC       /* from that pong until all refused links have retried */
 
 struct gateway_io {
     struct cluster_io_config config;
@@ -45,6 +47,7 @@ struct gateway_io {
     unsigned serving;       /* primaries, as last logged */
     enum reply_code logged; /* the problem, likewise; RPL_OK: none */
     usec_t logged_until;
+    usec_t refused_until; /* 0: the key was not refused; INT64_MAX: no node has answered since */
 };
 
 static const struct view *
@@ -68,10 +71,15 @@ cause_note(struct gateway_io *g, enum reply_code cause)
 static enum reply_code
 cause_find(const struct gateway_io *g)
 {
+    const struct node *n = g->config.node;
     usec_t now = g->config.loop->now;
 
     if (now < g->cause_until && (g->cause != RPL_GATEWAY_LINKS || now - g->ring_at >= LINKS_WAIT)) {
         return g->cause;
+    }
+    if (n->settings->has_tenant_key &&
+        tenant_state_of(n, SLICE(""), tenant_of_gateway(n)) == TENANT_UNNAMED) {
+        return RPL_GATEWAY_TENANT; /* the nodes have closed its links */
     }
     return g->isolation.seed_count == 0 ? RPL_GATEWAY_SEEDS : RPL_GATEWAY_LOST;
 }
@@ -100,6 +108,7 @@ status_publish(struct gateway_io *g, bool is_lost)
     const struct view *v = view_of(g);
     struct gateway_inbox *inbox = &g->config.node->inbox;
     bool was_lost = g->logged != RPL_OK;
+    usec_t now = g->config.loop->now;
     enum reply_code problem;
     unsigned serving = 0;
 
@@ -110,6 +119,19 @@ status_publish(struct gateway_io *g, bool is_lost)
         g->ring_at = g->cause_until = 0;
     }
     problem = is_lost || v->ring_ops == 0 ? cause_find(g) : RPL_OK;
+    bool is_refusal = problem == RPL_GATEWAY_KEYS || problem == RPL_GATEWAY_TENANT_KEYS ||
+                      problem == RPL_GATEWAY_TENANT;
+
+    if (is_refusal && v->ring_ops > 0) {
+        g->logged_until = g->refused_until == 0 ? 0 : g->logged_until; /* log it at once */
+        g->refused_until = INT64_MAX;
+    } else if (!is_lost && g->refused_until != 0) {
+        g->refused_until = g->refused_until == INT64_MAX ? now + REDIAL_WAIT : g->refused_until;
+        if (now < g->refused_until) {
+            return; /* not ready yet */
+        }
+        g->refused_until = 0;
+    }
     atomic_store(&inbox->problem, problem);
     g->isolation.unresolved = seeds_unresolved(g->seeds.own);
     atomic_store(&g->config.node->seeds, isolation_judge_seeds(&g->isolation, v));
@@ -159,27 +181,6 @@ answer_note(struct gateway_io *g, const struct addr *from, enum gateway_answer a
     if (what != NULL && loop_is_due(g->config.loop, &g->stranger_log_at, LOG_EVERY)) {
         log_line(LOG_LEVEL_WARNING, "gateway: the node at %s %s", addr_print(from, place), what);
     }
-}
-
-/* Returns the problem that a failed push/pull shows; RPL_GATEWAY_LOST if the node may be down. */
-static enum reply_code
-failure_cause(const struct cluster_conns_result *r)
-{
-    static const enum reply_code refusal[] = {
-        [PEER_WELCOME] = RPL_GATEWAY_LOST,    [PEER_LABEL] = RPL_GATEWAY_NAME,
-        [PEER_VERSION] = RPL_GATEWAY_VERSION, [PEER_BUSY] = RPL_GATEWAY_EARLY,
-        [PEER_SELF] = RPL_GATEWAY_LOST,       [PEER_PLAIN] = RPL_GATEWAY_PLAIN,
-        [PEER_KEY] = RPL_GATEWAY_KEYS,        [PEER_TENANT] = RPL_GATEWAY_TENANT,
-    };
-
-    if (r->end == CLUSTER_CONNS_REFUSED) {
-        return refusal[r->hello.verdict];
-    }
-    if (r->end == CLUSTER_CONNS_FOREIGN) {
-        return RPL_GATEWAY_PORT;
-    }
-    return r->end == CLUSTER_CONNS_UNTRUSTED && r->error == EPROTO ? RPL_GATEWAY_KEYS
-                                                                   : RPL_GATEWAY_LOST;
 }
 
 /* Warns once of each way in which clients can go beyond using the cache through this gateway. */
@@ -250,7 +251,9 @@ apply(struct gateway_io *g, const struct gateway_out *out)
         g->up_at = 0;
         g->config.up(g->config.arg);
     }
-    wake_at(g, out->wake_at);
+    bool is_held = !out->is_lost && g->refused_until != 0 && g->refused_until < out->wake_at;
+
+    wake_at(g, is_held ? g->refused_until : out->wake_at);
 }
 
 static void
@@ -365,7 +368,7 @@ on_ended(void *arg, const struct cluster_conns_result *r)
     struct gateway_io *g = arg;
     char place[ADDR_TEXT_MAX];
     bool is_down = r->end == CLUSTER_CONNS_FAILED;
-    enum reply_code cause = failure_cause(r);
+    enum reply_code cause = cluster_io_failure_reply(r);
 
     isolation_note(&g->isolation, &r->addr, r->end == CLUSTER_CONNS_DONE ? r->hello.from : 0);
     if (r->end == CLUSTER_CONNS_DONE) {
