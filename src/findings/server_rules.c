@@ -1,6 +1,7 @@
 #include "findings/server_rules.h"
 #include "encoding/duration.h"
 #include "encoding/member_list.h"
+#include "encoding/stat_lists.h"
 #include "encoding/stat_rows.h"
 #include "encoding/tokenize.h"
 #include "findings/cluster_rules.h"
@@ -144,13 +145,17 @@ process_check(struct finding_list *l, struct slice node)
 {
     struct slice unsaved = stat_rows_find(node, "unsaved_settings");
     struct slice pending = stat_rows_find(node, "pending_settings");
+    struct slice keys = SLICE("cluster_keys");
 
     certificate_check(l, FINDING_certificate_ends, stat_rows_find(node, "certificate_ends"));
     certificate_check(l, FINDING_certificate_early, stat_rows_find(node, "certificate_begins"));
     if (pending.len > 0) {
         finding_list_add(l, FINDING_restart_pending, 0, "%.*s", FINDING_LIST_ARG(pending));
     }
-    if (unsaved.len > 0) {
+    for (struct slice rest = unsaved; rest.len > 0;) {
+        finding_list_add_if(l, FINDING_keys_unsaved, slice_eq(stat_lists_next(&rest), keys));
+    }
+    if (unsaved.len > 0 && !slice_eq(unsaved, keys)) {
         finding_list_add(l, FINDING_unsaved, 0, "%.*s", FINDING_LIST_ARG(unsaved));
     }
     cluster_rules_add_crash(l, l->node.len > 0 ? l->node : SLICE("this server"),

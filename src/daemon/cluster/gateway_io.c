@@ -491,6 +491,7 @@ gateway_io_start(struct gateway_io *g, struct worker_threads *workers)
     log_line(LOG_LEVEL_INFO, "gateway: this is gateway %s of \"%s\"",
              cluster_member_name(gateway_self(g->core), name),
              g->config.node->settings->cluster.cluster_name);
+    keyring_file_try(peer_auth_keys(g->config.peer_auth)); /* as the unprivileged user */
     g->workers = workers;
     g->config.loop->now = clock_now();
     g->up_at = g->config.loop->now + FIRST_WAIT;

@@ -155,6 +155,9 @@ keyring_file_try(struct keyring_file *k)
     struct buf name = { 0 };
     int error = ENOMEM;
 
+    if (k == NULL) {
+        return;
+    }
     if (buf_printf(&name, "%s.new", k->path) && buf_add(&name, "", 1)) {
         error = small_file_replace(name.ptr, SLICE(""));
         (void)unlink(name.ptr);

@@ -26,7 +26,7 @@ struct keyring keyring_file_ring(const struct keyring_file *k);
 /* Returns the tenant of these keys; empty for the cluster's.  It never changes: a file of
  * another kind is an error.  k may be NULL.  Any thread. */
 const char *keyring_file_tenant(const struct keyring_file *k);
-/* Warns if the file cannot be written.  Owner thread. */
+/* Warns if the file cannot be written.  k may be NULL.  Owner thread. */
 void keyring_file_try(struct keyring_file *k);
 /* Reloads the file.  Returns true and fills *ret if its keys were edited; keyring_file_take()
  * applies them.  Otherwise retries a failed save.  Logs errors.  Owner thread. */
