@@ -37,8 +37,8 @@ READS = {"GET", "GETS", "LOOK", "INSPECT", "META_GET", "META_DEBUG"}
 WRITES = {"GAT", "GATS", "SET", "ADD", "REPLACE", "APPEND", "PREPEND", "CAS", "DELETE", "INCR",
           "DECR", "TOUCH", "COUNT", "EXPIRE", "TRANSACT", "META_SET", "META_DELETE", "META_ARITH"}
 OPS = {name: (int(wire), kind, flags) for name, kind, wire, flags in re.findall(
-    r"^COMMAND\((\w+), +\S+ +(\w+), +\w+, +([1-9]\d*), +\w+, +([^,]+)", source("types/commands.def"),
-    re.M)}
+    r"^COMMAND\((\w+), +\S+ +(\w+), +\w+, +([1-9]\d*), +\w+, +([^,]+)",
+    source("types/commands.def"), re.M)}
 LIST, COUNT, STAMP, APPLY, SWEEP, EXPLAIN = range(6)
 VERSIONS_PER_MS = 1 << 20
 REQUEST = struct.pack("<BBBBHHQQQ", 0xb6, 1, 0, 1, sealed.LABEL, 0, 77, 1, 0)
@@ -231,8 +231,8 @@ def reports(node):
         assert other.ping(name=b"honest") and link.ping(flags=32, apps=apps)
         said = node.once(b"stats apps\r\nstats findings\r\nstats pools\r\nstats gateways\r\n")
         tap.ok(b"shop%3A1" in said and b"said-shop" in said, "what is about itself counts", said)
-        tap.is_(re.findall(rb"blamed|key secret|said-bank|said-all|critical|424242|unrestricted yes",
-                           said), [], "the rest does not")
+        lies = rb"blamed|key secret|said-bank|said-all|critical|424242|unrestricted yes"
+        tap.is_(re.findall(lies, said), [], "the rest does not")
         tap.is_({name: row["tenant"] for name, row in listed(node).items()},
                 {"honest": None, "liar": "shop"}, "it hides no gateway with the same id")
 

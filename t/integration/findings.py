@@ -324,6 +324,23 @@ def encryption():
         shows(c.node(0), gone="keys_differ encryption_optional unprotected")
 
 
+def rotation():
+    """A gateway cannot save the new key, and then restarts."""
+    stem, keys = path(), new_keys()
+    shutil.copy(keys, f"{stem}-0")
+    os.makedirs(f"{keys}.new/full")
+    with Cluster(1, cluster_keys=f"{stem}-%d", **NAMED) as c:
+        node = c.node(0)
+        with c.gateway(f"--cluster-keys={keys}"):
+            poll(lambda: b"version" in node.once(b"stats gateways\r\n"))
+            succeed(node, "keys", "rotate")
+            shows(node, "keys_unsaved", gone="unsaved key_retired")
+        with c.gateway(f"--cluster-keys={keys}"):
+            shows(node, "key_retired", gone="keys_unsaved")
+            shutil.copy(f"{stem}-0", keys)
+            shows(node, gone="key_retired")
+
+
 # -- clusters ------------------------------------------------------------------------------------
 
 
@@ -491,7 +508,8 @@ if __name__ == "__main__":
     if verdicts.run([slow_node, flash, tenants, broken_link, quorum, deaths, links_and_clocks,
                      logins, changes, seeds, memory_and_connections, encryption, pools_and_prefixes,
                      disk, gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit,
-                     sole_seed, run_without_a_marker, authorities, suspicion, narrowed_tenant],
+                     sole_seed, run_without_a_marker, authorities, suspicion, narrowed_tenant,
+                     rotation],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")
