@@ -34,7 +34,6 @@ REQUESTS = (
     b"config set slow_log=1s",
     b"cluster ring",
     b"cluster drain",
-    LOGIN[:-2],
 )
 BINARY_GET = struct.pack(">BBHBBHIIQ", 0x80, 0, 3, 0, 0, 0, 3, 0, 0) + b"key"
 
@@ -75,6 +74,7 @@ def witness_with_all_ports(c):
 
 def is_shut(witness, when):
     answers = {request: witness.once(request + b"\r\n") for request in REQUESTS}
+    answers["after a login"] = witness.once(LOGIN + b"get key\r\n")
     for request in b"GET key", b"FLUSHALL", b"SCAN 0", b"HELLO 3 AUTH default x":
         answers[request] = witness.redis(request + b"\r\n")
     answers["UDP"] = witness.udp(b"get key\r\n")

@@ -8,7 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define THREADS_MAX 64 /* and as many connections */
+#define THREADS_MAX 64                          /* and as many connections */
+#define SHUT        "SERVER_ERROR this witness" /* starts the reply WITNESS_SHUT */
 
 struct run {
     const struct member_poll *poll;
@@ -76,7 +77,9 @@ server_read(const struct member_poll *p, struct member_reply *r, struct err_deta
         text_client_unread(p->link, line);
         return stat_query_read(p->link, "stats member", &r->first, d);
     }
-    if (line.len <= word) {
+    if (line.len > sizeof SHUT && memcmp(line.ptr, SHUT, sizeof SHUT - 1) == 0) {
+        r->is_refused = true; /* that says nothing about the member */
+    } else if (line.len <= word) {
         r->error = err_set(&r->why, ERR_UNKNOWN, "%s runs an older release", r->name);
     } else {
         r->error = err_set(&r->why, ERR_IO, "%.*s", (int)(line.len - word), line.ptr + word);
@@ -122,7 +125,7 @@ reply_fetch(const struct member_poll *p, struct member_reply *r)
     }
     r->error = r->error ? r->error : p->ask ? p->ask(p, l, r) : commands_ask(p, l, r);
     r->is_direct = true;
-    r->why = r->is_refused ? refusal : r->why;
+    r->why = r->is_refused && refusal.text[0] != '\0' ? refusal : r->why;
     r->when = clock_now();
     text_client_close(&own);
 }

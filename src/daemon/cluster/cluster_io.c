@@ -146,12 +146,13 @@ event_report(struct cluster_io *g, const struct membership_event *e)
 static void
 witness_follow_guards(struct cluster_io *g, const struct view *v)
 {
-    unsigned of[2] = { 0 };
+    unsigned of[2] = { 0 }, unknown = 0;
 
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
         of[n->state < MEMBER_DEAD] |= n->info.weight > 0 ? n->info.guards : 0;
+        unknown |= n->state < MEMBER_DEAD && n->info.weight > 0 ? ~n->info.guards & GUARD_KNOWN : 0;
     }
-    unsigned guards = of[1] != 0 ? of[1] : of[0] != 0 ? of[0] : GUARD_LOGIN;
+    unsigned guards = (of[1] != 0 ? of[1] : of[0] != 0 ? of[0] : GUARD_LOGIN) & ~unknown;
 
     if (atomic_exchange(&g->config.node->cluster_guards, guards) != guards) {
         worker_threads_follow_settings(g->workers); /* closes connections without a login */

@@ -30,8 +30,18 @@ witness_door_run(struct client *d)
             d->in.rest.len <= LINE_MAX_BYTES) {
             break;
         }
+        bool tells = used > 0 && (guards & GUARD_KNOWN) == 0;
+        bool is_login =
+            tells && c.op == OP_SET && slice_is(c.key, "auth") && c.value_len <= LINE_MAX_BYTES;
+
+        if (is_login && (used += c.value_len + 2) > d->in.rest.len) {
+            break;
+        }
         d->in.rest = slice_from(d->in.rest, used);
-        if (used > 0 && (guards & GUARD_KNOWN) == 0 && is_diagnosis(&c)) {
+        if (is_login) { /* it is dropped, and grants nothing */
+            c = (struct command){ .protocol = PROTO_TEXT };
+            r.code = RPL_STORED;
+        } else if (tells && is_diagnosis(&c)) {
             execute_keyless(d, &c, &r);
         } else { /* only "stats" is sure to have no value that follows */
             c = (struct command){ .protocol = is_text ? PROTO_TEXT : c.protocol,

@@ -1,10 +1,10 @@
 /*
  * witness_door.h - refuses the clients of a witness without users, if its cluster requires logins.
  *
- * The daemon keeps the nodes' guards in node.cluster_guards. Until it knows any, that is
- * GUARD_LOGIN without GUARD_KNOWN, and clients get only what "magpiectl status" needs.
+ * node.cluster_guards has the nodes' guards. It lacks GUARD_KNOWN while one is older than 0.5.0, or
+ * none is known. Clients then get only what "status" and "sync-status" need, after any text login.
  *
- * The worker's thread. Tested in t/cluster/witness_logins.py.
+ * The worker's thread. Tested in t/cluster/witness_logins.py and t/release/witness_release.py.
  */
 #pragma once
 #include "node/core/client.h"
