@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Certificates are trusted exactly as the CA file says, with its revocation lists."""
 
+import base64
 import os
 import pathlib
 import signal
@@ -27,8 +28,13 @@ ENDED = certs.Authority("ended", -1, 9, ROOT)
 
 def write(name, *parts):
     path = pathlib.Path(keyrings.path(name))
-    path.write_text("".join(pathlib.Path(part).read_text() for part in parts))
+    path.write_bytes(b"".join(pathlib.Path(one).read_bytes() for one in parts))
     return str(path)
+
+
+def part(name, content):
+    pathlib.Path(keyrings.path(name)).write_bytes(content)
+    return keyrings.path(name)
 
 
 def issue(name, *chain):
@@ -46,6 +52,15 @@ SHOWN = {
 }
 FIRED, OUTDATED = OURS.revoke(SHOWN["fired"]), OURS.revoke(days=-1)
 NO_OURS = ROOT.revoke(OURS.cert)
+LINES = pathlib.Path(FIRED).read_bytes().splitlines(keepends=True)
+BARE = b"".join(LINES[1:-1])
+DAMAGED = {
+    "a list in DER": base64.b64decode(BARE),
+    "a list in bare base64": BARE,
+    "a list without its start": b"".join(LINES[2:]),
+    "a list that ends in its first line": LINES[0][:15],
+}
+TEXT = part("text", "# -----BEGIN\nMICROSEC Főtanúsítvány\r\n====\n\tSerial: 0a:1b\n".encode())
 # The CA file, the certificates that it admits, and the findings.
 ROWS = (
     ("a root", [ROOT.cert], "ours fired team sibling", ""),
@@ -57,6 +72,13 @@ ROWS = (
     ("a revoked intermediate", [ROOT.cert, NO_OURS], "sibling", ""),
     ("one that the file has", [TEAM.cert, OURS.cert, SIBLING.cert, NO_OURS], "sibling", ""),
     ("a stray key", [SIBLING.cert, SIBLING.key], "sibling", "ca_block_ignored"),
+    ("text between blocks", [TEXT, OURS.cert, TEXT, FIRED, TEXT], "ours team", ""),
+    *(
+        (name, [ca.cert, part(name, content)], admitted, "ca_block_ignored")
+        for (name, content), (ca, admitted) in zip(  # each row differs from the one before
+            DAMAGED.items(), 2 * [(SIBLING, "sibling"), (TEAM, "team")]
+        )
+    ),
 )
 
 
@@ -91,8 +113,9 @@ def server_admits_what_tls_ca_says_after_each_reload():
         for name, parts, admitted, findings in ROWS:
             write("ca", *parts)
             s.proc.send_signal(signal.SIGHUP)
-            wait_until(lambda: seen() == [admitted, admitted, findings], 10)
-            tap.is_(seen(), [admitted, admitted, findings], name)
+            wanted = [admitted, admitted, findings]
+            wait_until(lambda wanted=wanted: seen() == wanted, 10)
+            tap.is_(seen(), wanted, name)
         tap.is_(asks(port, None, b"version\r\n", session, context)[0], None, "no session resumes")
 
 

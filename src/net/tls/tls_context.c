@@ -133,7 +133,30 @@ chain_verify(X509_STORE_CTX *check, void *arg)
     return ok;
 }
 
-/* Takes the revocation lists of the CA file, and notes its other blocks.  False on an error. */
+/* Notes what OpenSSL has skipped beside that many PEM blocks, unless it is plain text.  DER always
+ * has some of the tags 1 to 6, and starts with "MI" in base64. */
+static void
+skipped_note(struct cert_chain *notes, BIO *file, unsigned blocks)
+{
+    const char *found = NULL;
+    unsigned marks = 0;
+    char line[256];
+
+    (void)BIO_reset(file);
+    for (int len; (len = BIO_get_line(file, line, sizeof line)) > 0;) {
+        marks += line[0] != '#' && (strstr(line, "--BEGIN") || strstr(line, "--END"));
+        if (strcspn(line, "\1\2\3\4\5\6") < (size_t)len) {
+            found = "binary data, such as DER";
+        } else if (marks % 2 == 0 && strncmp(line, "MI", 2) == 0 && strcspn(line, " ,.:-") >= 64) {
+            found = "base64 outside a PEM block";
+        }
+    }
+    if (found != NULL || marks != 2 * blocks) {
+        snprintf(notes->ignored, sizeof notes->ignored, "%s", found ? found : "incomplete PEM");
+    }
+}
+
+/* Takes the revocation lists of the CA file, and notes its other content.  False on an error. */
 static bool
 authorities_read(struct tls_context *c, const struct tls_config *config)
 {
@@ -142,9 +165,10 @@ authorities_read(struct tls_context *c, const struct tls_config *config)
     bool ok = file != NULL && (c->crls = sk_X509_CRL_new_null()) != NULL;
     char *label, *head;
     unsigned char *bytes;
+    unsigned blocks = 0;
     long len;
 
-    while (ok && PEM_read_bio(file, &label, &head, &bytes, &len) == 1) {
+    for (; ok && PEM_read_bio(file, &label, &head, &bytes, &len) == 1; blocks++) {
         if (strcmp(label, PEM_STRING_X509_CRL) == 0) {
             X509_CRL *crl = d2i_X509_CRL(NULL, &(const unsigned char *){ bytes }, len);
             const ASN1_TIME *next = crl != NULL ? X509_CRL_get0_nextUpdate(crl) : NULL;
@@ -162,8 +186,12 @@ authorities_read(struct tls_context *c, const struct tls_config *config)
         OPENSSL_free(head);
         OPENSSL_clear_free(bytes, (size_t)len);
     }
+    ok = ok && ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE; /* its end */
+    if (ok) {
+        skipped_note(&c->notes, file, blocks);
+    }
     BIO_free(file);
-    return ok && ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE; /* its end */
+    return ok;
 }
 
 /* -- contexts ---------------------------------------------------------------------------------- */
