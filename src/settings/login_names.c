@@ -3,6 +3,7 @@
 #include "base/lines.h"
 #include "encoding/uri.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 static bool
@@ -79,6 +80,54 @@ login_names_of_line(struct slice line)
     return colon == NULL || lines_trim(line).ptr[0] == '#'
                ? SLICE("")
                : slice_of(line.ptr, (size_t)(colon - line.ptr));
+}
+
+err_t
+login_names_check_file(struct slice text, struct err_detail *d)
+{
+    err_t e = lines_begin(&text, d);
+    unsigned count = 0;
+
+    for (unsigned number = 1; text.len > 0 && !e; number++) {
+        struct slice line = lines_take(&text), name = login_names_of_line(line);
+
+        if (lines_trim(line).len == 0 || lines_trim(line).ptr[0] == '#') {
+            continue;
+        }
+        if (name.len == 0 || name.len + 1 == line.len) {
+            e = err_set(d, ERR_INVALID, "line %u is malformed: it should be \"user:password\"",
+                        number);
+        } else if (line.len > AUTH_LINE_MAX) {
+            e = err_set(d, ERR_RANGE, "line %u is longer than %d bytes", number, AUTH_LINE_MAX);
+        } else if (++count > AUTH_LOGINS_MAX) {
+            e = err_set(d, ERR_RANGE, "line %u: there are more than %d users", number,
+                        AUTH_LOGINS_MAX);
+        }
+    }
+    return e || count > 0 ? e : err_set(d, ERR_INVALID, "the file contains no users");
+}
+
+err_t
+login_names_imply_tenant(struct settings *s, const char *name, struct err_detail *d)
+{
+    char *set = s->auth.tenant;
+
+    if (name[0] == '\0') {
+        return ERR_OK;
+    }
+    if (!settings_is_gateway(s)) {
+        return err_set(d, ERR_INVALID,
+                       "cluster_keys: %.100s has a tenant's keys, which are only for a gateway "
+                       "(weight=0); a node or witness needs the cluster's",
+                       s->cluster.cluster_keys);
+    }
+    if (set[0] != '\0' && strcmp(set, name) != 0) {
+        return err_set(d, ERR_INVALID, "tenant is %.60s, but cluster_keys has the keys of %.60s",
+                       set, name);
+    }
+    snprintf(set, sizeof s->auth.tenant, "%s", name);
+    s->has_tenant_key = true;
+    return ERR_OK;
 }
 
 /* -- known names ------------------------------------------------------------------------------- */

@@ -13,7 +13,11 @@
 #pragma once
 #include "base/buf.h"
 #include "base/err.h"
+#include "settings/settings.h"
 #include "types/pools.h"
+
+#define AUTH_LOGINS_MAX 256
+#define AUTH_LINE_MAX   512 /* bytes of "name:password" */
 
 /* Names that are kept. Further ones count as the empty name. */
 #define LOGIN_NAMES_MAX    2048U
@@ -49,6 +53,11 @@ bool login_names_list_has(const char *list, struct slice name);
 MUST_CHECK err_t login_names_check_list(const char *list, struct err_detail *d);
 /* Returns the name of a line of auth_file; empty for a comment, or without a colon. */
 struct slice login_names_of_line(struct slice line);
+/* Checks the text of auth_file. *d has the line number but not the content. */
+MUST_CHECK err_t login_names_check_file(struct slice text, struct err_detail *d);
+/* Sets tenant to the name in cluster_keys, if there is one and the settings allow it. */
+MUST_CHECK err_t login_names_imply_tenant(struct settings *s, const char *name,
+                                          struct err_detail *d);
 
 /* Consumes the next valid line of known names. Returns false at the end. */
 bool login_names_take(struct slice *lines, struct login_name *ret);

@@ -255,6 +255,39 @@ def config():
         tap.is_(tool("config", "check", "-", text=b"port = 1\n")[0], DONE, "standard input")
 
 
+def config_check_refuses_the_files_that_the_server_refuses():
+    """Each row has the settings, the content of the file that they name, and the error."""
+    with tempfile.TemporaryDirectory() as folder:
+        path, named = (os.path.join(folder, name) for name in ("magpie.conf", "named"))
+        tool("keys", "new", named)
+        with open(named, "rb") as file:
+            keys = file.read()
+        shop = tool("keys", "tenant", "shop", named)[1]
+        users, node = "auth_file = %s\n", "cluster = yes\ncluster_keys = %s\n"
+        member = "join = 127.0.0.1:1\ncluster_keys = %s\n"
+        gateway = member + "weight = 0\n"
+        for settings, content, error in (
+                (users, b"# all\napp:secret\n", b""),
+                (users, b"", b"named: the file contains no users"),
+                (users, b"app:x\napp secret\n", b"named: line 2 is malformed"),
+                (node, keys, b""),
+                (node, b"", b"named: "),
+                ("cluster_keys = %s\n", b"", b""),
+                (node, shop, b"only for a gateway"),
+                (member + "witness = yes\n", shop, b"only for a gateway"),
+                (gateway + "tenant = shop\n", shop, b""),
+                (gateway + "tenant = blog\n", shop, b"tenant is blog, but")):
+            for name, text in (path, (settings % named).encode()), (named, content):
+                with open(name, "wb") as file:
+                    file.write(text)
+            code, _, err = tool("config", "check", path)
+            tap.ok(code == (NO if error else DONE) and error in err and b"secret" not in err,
+                   "%r: %r" % (settings, error), (code, err))
+        for settings in users, node:
+            code, _, err = tool("config", "check", "-", text=(settings % (named + "x")).encode())
+            tap.ok(code == DONE and b"cannot be read" in err, "an unreadable file is a warning", err)
+
+
 def script():
     """A shell without a terminal: lines in, no prompt, the code of the last failure."""
     with Server() as s:
@@ -311,7 +344,8 @@ def main():
                 tap.guarded(function, c)
     if chosen:
         tap.caught(in_cluster)
-    tap.run([alone, config, script, completion, version])
+    tap.run([alone, config, config_check_refuses_the_files_that_the_server_refuses, script,
+             completion, version])
 
 
 main()

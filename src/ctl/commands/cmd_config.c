@@ -4,6 +4,7 @@
  * Tested in t/system/ctl.py and t/system/convert.py.
  */
 #include "base/lines.h"
+#include "crypto/keyring.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
@@ -12,7 +13,7 @@
 #include "ctl/commands/config_convert.h"
 #include "ctl/commands/pools_check.h"
 #include "net/listen_addr.h"
-#include "settings/settings.h"
+#include "settings/login_names.h"
 #include <errno.h>
 #include <stdio.h>
 
@@ -53,6 +54,25 @@ wrong_add(struct text_table *wrong, const char *path, unsigned line, const struc
     text_table_add(wrong, slice_of(path, strlen(path)));
 }
 
+/* Checks the file cluster_keys, which only a process in a cluster reads. */
+static void
+keys_check(struct settings *s, const char *path, struct text_table *wrong,
+           struct text_table *warnings)
+{
+    struct buf text = { 0 };
+    struct err_detail why;
+    struct keyring ring;
+
+    if (file_read(s->cluster.cluster_keys, &text, &why)) {
+        text_table_add(warnings, SLICE("cluster_keys cannot be read, so it is not checked"));
+    } else if (keyring_parse(stat_query_of(&text), &ring, &why)) {
+        wrong_add(wrong, s->cluster.cluster_keys, 0, &why);
+    } else if (login_names_imply_tenant(s, ring.tenant, &why)) {
+        wrong_add(wrong, path, 0, &why);
+    }
+    buf_free(&text);
+}
+
 /* Checks the pools and logins that the settings of the file at path name. */
 static void
 pools_check(const struct settings *s, const char *path, struct text_table *wrong,
@@ -66,6 +86,8 @@ pools_check(const struct settings *s, const char *path, struct text_table *wrong
 
     if (s->auth.auth_file[0] != '\0' && file_read(s->auth.auth_file, &users, &why)) {
         text_table_add(warnings, SLICE("auth_file cannot be read, so users are not checked"));
+    } else if (s->auth.auth_file[0] && login_names_check_file(stat_query_of(&users), &why)) {
+        wrong_add(wrong, s->auth.auth_file, 0, &why);
     }
     if (check.path[0] != '\0' && file_read(check.path, &text, &why)) {
         wrong_add(wrong, path, 0, &why);
@@ -111,7 +133,10 @@ text_check(const char *path, struct slice text, struct text_table *wrong,
                               listen_addr_check(s.net.listen, &why))) {
         wrong_add(wrong, path, 0, &why);
     }
-    if (s.cluster.pools_file[0] != '\0' || s.auth.operators[0] != '\0') {
+    if (wrong->cells == 0 && settings_has_cluster(&s) && s.cluster.cluster_keys[0] != '\0') {
+        keys_check(&s, path, wrong, warnings);
+    }
+    if (s.cluster.pools_file[0] || s.auth.operators[0] || s.auth.auth_file[0]) {
         pools_check(&s, path, wrong, warnings);
     }
     for (unsigned i = 0; wrong->cells == 0 && (warning = settings_warning(&s, i)) != NULL; i++) {

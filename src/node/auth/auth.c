@@ -6,7 +6,6 @@
 #include "encoding/uri.h"
 #include "node/auth/auth_lookup.h"
 #include "node/auth/login_throttle.h"
-#include "settings/login_names.h"
 
 #include <stdlib.h>
 
@@ -79,14 +78,7 @@ line_read(const struct auth *a, struct slice line, unsigned number, struct login
     const char *colon = memchr(line.ptr, ':', line.len);
     struct login *login = &to->login[to->count];
 
-    if (!colon || colon == line.ptr || colon + 1 == line.ptr + line.len) {
-        return err_set(d, ERR_INVALID,
-                       "line %u is malformed: it should be \"user:password\"", number);
-    }
-    if (line.len > AUTH_LINE_MAX) {
-        return err_set(d, ERR_RANGE, "line %u is longer than %d bytes", number, AUTH_LINE_MAX);
-    }
-    if (to->count == AUTH_LOGINS_MAX) {
+    if (to->count == AUTH_LOGINS_MAX) { /* a line of the SASL file can count several times */
         return err_set(d, ERR_RANGE, "line %u: there are more than %d users", number,
                        AUTH_LOGINS_MAX);
     }
@@ -119,8 +111,9 @@ static err_t
 file_read(const struct auth *a, struct slice text, line_reader *reads, struct logins *to,
           struct err_detail *d)
 {
-    err_t e = lines_begin(&text, d);
+    err_t e = login_names_check_file(text, d);
 
+    e = e ? e : lines_begin(&text, d);
     for (unsigned number = 1; text.len > 0 && !e; number++) {
         struct slice line = lines_take(&text);
 
@@ -128,7 +121,7 @@ file_read(const struct auth *a, struct slice text, line_reader *reads, struct lo
             e = reads(a, line, number, to, d);
         }
     }
-    return e || to->count > 0 ? e : err_set(d, ERR_INVALID, "the file contains no users");
+    return e;
 }
 
 /* Returns the names of a valid file as an interned list, or NULL if out of memory. */

@@ -8,11 +8,10 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/slice.h"
+#include "settings/login_names.h"
 #include "types/client_addr.h"
 #include <stdint.h>
 
-#define AUTH_LOGINS_MAX   256
-#define AUTH_LINE_MAX     512 /* bytes of "name:password" */
 #define AUTH_SECRET_BYTES 32
 
 enum auth_verdict {
