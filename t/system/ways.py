@@ -171,6 +171,10 @@ def logins_of(s, word):
         tap.is_(tool("--password-file", word)[0], USAGE, "a password without a user")
         tap.is_(tool("--user", "me", "--password-file", "/none")[0] in (1, FAILED), True,
                 "no such file")
+    wrong = {"CACHE_PASSWORD": "open-barley"}
+    refused(ctl(s.port, "--user", "me", "get", "a", env=wrong), 'failure"', "without its line end")
+    refused(load(s.port, "--user", "me", "--protocol", "binary", env=wrong),
+            'answers "Auth failure."', "a binary refusal is shown as text")
     refused(ctl(s.port, "get", "a"), "unauthenticated", "no login")
 
 

@@ -15,6 +15,7 @@
 #define PASSWORD_MAX 1024 /* bytes */
 #define PASSWORD_READ (PASSWORD_MAX + 4) /* with a byte order mark, and one byte too many */
 #define ANSWER_MAX   128  /* bytes of a login reply */
+#define BINARY_HEAD  24u  /* bytes before the text of a binary reply */
 
 /* -- options ----------------------------------------------------------------------------------- */
 
@@ -204,6 +205,18 @@ way_secure(const struct connector *w, const char *address, const char *host, str
     return up == 1 ? ERR_OK : way_fail(c, address, "TLS", d);
 }
 
+/* Finds the text of a login reply in any protocol.  Returns false if more must follow. */
+static bool
+answer_parse(struct slice answer, struct slice *ret)
+{
+    if (answer.len > 0 && answer.ptr[0] == '\x81') {
+        *ret = slice_from(answer, answer.len < BINARY_HEAD ? answer.len : BINARY_HEAD);
+        return answer.len >= BINARY_HEAD && ret->len >= (uint8_t)answer.ptr[11];
+    }
+    *ret = lines_take(&(struct slice){ answer.ptr, answer.len });
+    return memchr(answer.ptr, '\n', answer.len) != NULL;
+}
+
 /* Sends the login request and checks the reply.  A server without logins would store a text login,
  * which is a set.  So a set without a password goes first; only a server with logins refuses it. */
 static err_t
@@ -211,6 +224,7 @@ way_greet(const struct connector *w, const char *address, struct channel *c, str
 {
     char answer[ANSWER_MAX] = "", quoted[LOG_QUOTE_MAX];
     bool is_text = slice_is(w->welcome, "STORED\r\n");
+    struct slice said = SLICE("");
     size_t len = 0;
 
     for (int is_probe = is_text; is_probe >= 0; is_probe--) {
@@ -219,7 +233,7 @@ way_greet(const struct connector *w, const char *address, struct channel *c, str
             return way_fail(c, address, "login", d);
         }
         len = 0;
-        while (is_text ? len < sizeof answer && !memchr(answer, '\n', len) : len < w->welcome.len) {
+        while (!answer_parse(slice_of(answer, len), &said) && len < sizeof answer) {
             ssize_t n = channel_recv(c, answer + len, sizeof answer - len);
 
             if (n < 0 && errno != EINTR) {
@@ -231,14 +245,14 @@ way_greet(const struct connector *w, const char *address, struct channel *c, str
             }
             len += n < 0 ? 0 : (size_t)n;
         }
-        if (!slice_is(slice_of(answer, len), "CLIENT_ERROR bad authentication token format\r\n")) {
+        if (!slice_is(said, "CLIENT_ERROR bad authentication token format")) {
             break;
         }
     }
     return slice_eq(slice_of(answer, len), w->welcome)
                ? ERR_OK
                : err_set(d, ERR_DENIED, "%s: login: the server answers %s", address,
-                         log_quote(slice_of(answer, len), quoted));
+                         log_quote(said, quoted));
 }
 
 void
