@@ -77,7 +77,7 @@ def crashes_count_without_any_folder_of_its_own():
     port, nowhere = free_ports(2)
     for role in ([], ["--weight=0", f"--join=127.0.0.1:{nowhere}"]):
         with tempfile.TemporaryDirectory() as place:
-            def crashes(end, *args):
+            def crashes(end, *args, place=place, role=role):
                 env = {"TMPDIR": place, "RUNTIME_DIRECTORY": None}
                 return run_until(end, "-p", port, *role, *args, env=env)[0]["crashes"]
             tap.is_([crashes(signal.SIGKILL), crashes(signal.SIGABRT)], ["0", "1"], f"{role}")
