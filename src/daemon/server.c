@@ -21,6 +21,7 @@
 #include "daemon/os/run_marker.h"
 #include "daemon/os/stop_deadline.h"
 #include "daemon/os/systemd.h"
+#include "daemon/peer/keyring_file.h"
 #include "daemon/peer/peer_auth.h"
 #include "daemon/persist/persist.h"
 #include "daemon/renewal.h"
@@ -198,8 +199,10 @@ server_open_ports(struct server *srv, struct err_detail *d)
     if (!e && cluster_io_wanted(srv->settings)) {
         /* A key file that cannot be read is a wrong setting. */
         e = peer_auth_open(srv->settings, &srv->peer_auth, d);
-        e = e || peer_auth_imply_tenant(srv->peer_auth, srv->settings, d) ? ERR_INVALID
-                                                                          : server_join(srv, d);
+        const char *tenant = e ? "" : keyring_file_tenant(peer_auth_keys(srv->peer_auth));
+
+        e = e || login_names_imply_tenant(srv->settings, tenant, d) ? ERR_INVALID
+                                                                    : server_join(srv, d);
     }
     e = e ? e : server_events_open_members(srv, d);
     if (e) {

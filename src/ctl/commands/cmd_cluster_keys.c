@@ -259,7 +259,7 @@ ring_wait(struct subcommand_call *c, const struct want *want, struct ring *ret,
 {
     const struct timespec pause = { .tv_nsec = ASK_EVERY * 1000 };
     usec_t began = clock_now();
-    char text[BEHIND_MAX] = "a member";
+    char text[BEHIND_MAX] = "a member has different keys";
     bool said = false;
     uint32_t wait;
     err_t e = server_request_number(c->wait, "wait", 1, WAIT_MAX, WAIT, &wait, d);

@@ -180,30 +180,6 @@ peer_auth_open(const struct settings *settings, struct peer_auth **ret, struct e
     return ERR_OK;
 }
 
-err_t
-peer_auth_imply_tenant(const struct peer_auth *t, struct settings *settings, struct err_detail *d)
-{
-    const char *name = keyring_file_tenant(peer_auth_keys(t));
-    char *set = settings->auth.tenant;
-
-    if (name[0] == '\0') {
-        return ERR_OK;
-    }
-    if (!settings_is_gateway(settings)) {
-        return err_set(d, ERR_INVALID,
-                       "cluster_keys: %.100s has a tenant's keys, which are only for a gateway "
-                       "(weight=0); a node or witness needs the cluster's",
-                       settings->cluster.cluster_keys);
-    }
-    if (set[0] != '\0' && strcmp(set, name) != 0) {
-        return err_set(d, ERR_INVALID, "tenant is %.60s, but cluster_keys has the keys of %.60s",
-                       set, name);
-    }
-    snprintf(set, sizeof settings->auth.tenant, "%s", name);
-    settings->has_tenant_key = true;
-    return ERR_OK;
-}
-
 void
 peer_auth_close(struct peer_auth *t)
 {

@@ -31,10 +31,6 @@ struct peer_auth;
  */
 MUST_CHECK err_t peer_auth_open(const struct settings *settings, struct peer_auth **ret,
                                 struct err_detail *d);
-/* Gives the setting tenant the name in the key file, if that has one.  ERR_INVALID: the process is
- * no gateway, or the setting has another name.  NULL is allowed. */
-MUST_CHECK err_t peer_auth_imply_tenant(const struct peer_auth *t, struct settings *settings,
-                                        struct err_detail *d);
 /* Call when no thread uses t any more.  NULL is allowed. */
 void peer_auth_close(struct peer_auth *t);
 /* Returns the chain of this node's certificate.  Main thread.  NULL is allowed. */
