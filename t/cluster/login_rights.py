@@ -27,7 +27,7 @@ def findings(server):
 
 
 def operators_hold_where_the_setting_is_missing():
-    with Site(users("root", "shop", "stray"), SHOP, count=2) as s:
+    with Site(users("root", "shop", "stray", "wiki"), SHOP, count=2) as s:
         tap.ok(s.has("stray", ALL), "without the setting, a login without a pool has all rights")
         tap.ok("the login stray has all rights" in findings(s.gateway), "that is a finding")
         tap.ok(b"own login" in s.server(0).once(b"config set operators=rooot\r\n"),
@@ -42,6 +42,9 @@ def operators_hold_where_the_setting_is_missing():
         s.kill(GATEWAY)
         s.start(GATEWAY)
         tap.ok(s.has("root", ALL) and s.has("stray", set()), "its loss widens nothing")
+        s.write(0, conf="operators = root,shop,wiki\n")
+        tap.ok(s.has("shop", ALL, 0) and s.has("wiki", ALL) and s.has("shop", OF_SHOP, 1, GATEWAY),
+               "one node frees no tenant at the others")
         s.write(conf="operators = root,shop\n")
         tap.ok(s.has("shop", ALL), "it makes a tenant an operator")
         with connect(s.gateway, "shop") as conn:

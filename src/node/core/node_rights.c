@@ -90,6 +90,7 @@ table_fill(struct node *n, struct node_rights_table *t)
         .operators = has_list ? intern_text(login_names_text(list)) : NULL,
         .knows_pools = r->knows_pools || !settings_has_cluster(s),
         .is_revoked = r->is_revoked,
+        .lacks_list = r->lacks_list,
     };
     t->is_isolated = r->is_isolated && settings_text(s, SETTING_pools_file, path)[0] != '\0' &&
                      (t->own == NULL || t->own->tenant_count > 0);
@@ -115,6 +116,7 @@ tables_agree(const struct node_rights_table *a, const struct node_rights_table *
     return a->in_force == b->in_force && a->own == b->own && a->names == b->names &&
            a->operators == b->operators && a->knows_pools == b->knows_pools &&
            a->is_isolated == b->is_isolated && a->is_revoked == b->is_revoked &&
+           a->lacks_list == b->lacks_list &&
            memcmp((const void *)a->lists, (const void *)b->lists, sizeof a->lists) == 0 &&
            memcmp((const void *)a->asked, (const void *)b->asked, sizeof a->asked) == 0;
 }
@@ -184,20 +186,22 @@ view_settles_pools(const struct view *v)
             cluster_config_rules_digest(&v->config.values) == v->terms.rules);
 }
 
-static bool
-view_revokes_pools(const struct view *v)
+static void
+members_note(struct node_rights *r, const struct view *v)
 {
-    bool has_member = false;
+    unsigned live = 0, without_pools = 0;
 
+    r->lacks_list = false;
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
         if (n->state < MEMBER_DEAD && n->info.weight > 0) {
-            if (!cluster_config_is_known(&n->info.asks) || n->info.asks.of[CLUSTER_SET_POOLS]) {
-                return false;
-            }
-            has_member = true;
+            live++;
+            without_pools +=
+                cluster_config_is_known(&n->info.asks) && n->info.asks.of[CLUSTER_SET_POOLS] == 0;
+            r->lacks_list |= n->info.operators == 0;
         }
     }
-    return has_member;
+    r->is_revoked = live > 0 && without_pools == live;
+    r->is_isolated = v->self != VIEW_NO_NODE && v->node[v->self].info.search != SEARCH_DONE;
 }
 
 void
@@ -223,8 +227,7 @@ node_rights_follow(struct node *n, const struct view *v)
         }
         r->news = v->rights;
         r->knows_pools = r->knows_pools || view_settles_pools(v);
-        r->is_revoked = view_revokes_pools(v);
-        r->is_isolated = v->self != VIEW_NO_NODE && v->node[v->self].info.search != SEARCH_DONE;
+        members_note(r, v);
         node_rights_update_locked(n);
         r->view = v->number;
     }

@@ -31,6 +31,7 @@ struct node_rights_table {
     const char *lists[RIGHTS_NEWS_ASKED];             /* that of live members */
     bool knows_pools;                                 /* false while a member or a gateway starts */
     bool is_revoked;                                  /* no live member asks for any pools */
+    bool lacks_list;                                  /* a live member has no setting operators */
     bool is_isolated; /* its file is for tenants, but it has not found its cluster */
 };
 
@@ -41,7 +42,7 @@ struct node_rights {
     struct node_rights_table *tables;
     struct rights_news news; /* of that view */
     const char *names;
-    bool knows_pools, is_revoked, is_isolated;
+    bool knows_pools, is_revoked, lacks_list, is_isolated;
 };
 
 /* Follows the node's settings and pools. If out of memory, no login has any right until the next

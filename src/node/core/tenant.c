@@ -111,8 +111,7 @@ mark_find(const struct tenant *t, bool *ret_is_closed)
     return mark;
 }
 
-/* True if the login is in all settings operators that count, and there is one. A gateway or a
- * witness may also have operators of its own, as long as the members have never limited them. */
+/* True if the login is in all settings operators that count, and there is one. */
 static bool
 login_is_operator(const struct tenant *t)
 {
@@ -126,8 +125,13 @@ login_is_operator(const struct tenant *t)
         is_named |= has && !table->operators;
         is_disputed |= table->lists[i] && !has;
     }
-    return is_named && (!is_disputed || (is_own && !settings_holds_keys(t->node->settings) &&
-                                         mark_find(t, &is_closed) < LOGIN_LIMITED));
+    if (!is_named || (!is_disputed && (is_own || !table->lacks_list))) {
+        return is_named;
+    }
+    /* A gateway may have operators of its own, and a process without the setting follows a single
+     * node. Neither lifts a limit that the cluster has known. */
+    return (!is_disputed || (is_own && !settings_holds_keys(t->node->settings))) &&
+           mark_find(t, &is_closed) < LOGIN_LIMITED;
 }
 
 /* Decides for a login that is no such operator, and that the pools in force do not name. */
