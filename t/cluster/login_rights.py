@@ -102,7 +102,8 @@ def former_tenant_stays_one():
 
 def files_remember_tenants():
     for option, saved in (("--data-dir={}/data", "data/.logins"),
-                          ("--memory-file={}/m", "m.logins"), ("--threads=1", "magpied-*/logins-*")):
+                          ("--memory-file={}/m", "m.logins"),
+                          ("--threads=1", "magpied-*/logins-*")):
         with tenants.files() as f:
             f.users.write_text(users("root", "shop", "blog"))
             options = *f.options, option.format(f.folder), "-p", free_ports(1)[0]
