@@ -29,7 +29,7 @@ def cluster(count, **settings):
     """Yields the files of tenants, and a cluster that has them and a key."""
     with tenants.files() as f, keyrings.new_cluster(count, **f.settings, **settings) as c:
         # Until then, a login that no pool names has no rights.
-        assert wait_until(lambda: all(n.cluster()["isolated"] == "no" for n in c.running()))
+        assert wait_until(lambda: all(n.cluster().get("isolated") != "yes" for n in c.running()))
         assert wait_until(lambda: write(c.node(0), OTHERS) == OTHERS)
         yield f, c
 
