@@ -17,7 +17,7 @@ def older_node_refuses_the_key():
     """It could not enforce the tenant's rights."""
     with cluster(1, program=releases.magpied("c109f8ee")) as (_, c), \
             c.gateway("--cluster-keys=" + derive("shop")) as gateway:
-        tap.ok(gateway.logs("a release before 0.5.0") and gateway.logs("older than 0.5.0"),
+        tap.ok(gateway.logs("runs 0.5.0 or later") and gateway.logs("refuse the tenant's key"),
                "the gateway says why", gateway.stderr())
         c.more["program"] = PROGRAM
         c.kill(0)
