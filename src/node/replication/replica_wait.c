@@ -127,16 +127,6 @@ replica_wait_step(struct worker *w)
     }
 }
 
-/* True if the last command's reply has to wait for replicas. */
-static bool
-answer_waits(const struct exec_acks *t, const struct command *c, const struct reply *r)
-{
-    /* A read that changed an expiry or took a token waits only at quorum. */
-    return t->level != WRITE_LEVEL_ONE && (t->count > 0 || t->missed) &&
-           ((r->code != RPL_HIT && r->code != RPL_ON_FLASH) || op_kind(c->op) == KIND_STORE ||
-            t->level == WRITE_LEVEL_QUORUM);
-}
-
 /* An error would break the reply to a gat of several keys. GETEX has only one key. */
 static struct reply
 answer_failed(const struct command *c)
@@ -228,7 +218,7 @@ replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
 {
     struct held_reply *held;
 
-    if (!answer_waits(&x->acks, c, r)) {
+    if (x->acks.level == WRITE_LEVEL_ONE || (x->acks.count == 0 && !x->acks.missed)) {
         return false;
     }
     held = x->acks.count == 0        ? NULL

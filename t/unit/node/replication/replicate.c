@@ -654,3 +654,29 @@ Test(replicate, a_replica_that_lags_delays_only_the_writes_that_need_it)
         mesh_fini(&m);
     }
 }
+
+/* Otherwise a crash of the primary would undo the TTL that the client has seen confirmed. */
+Test(replicate, at_level_all_a_read_that_sets_the_expiry_waits_for_the_copy)
+{
+    static const char *const reads[][2] = {
+        { "gat 100", "" }, { "gats 200", "" }, { "mg", " v T300" }, { "mg", " T400" },
+    };
+    char key[64], line[128];
+    struct drive d;
+
+    begin(2, 2, (const char *const[]){ "write_level=all", NULL });
+    mesh_key(&m, 0, "k", 0, key);
+    EXPECT_TEXT(ask_key(0, "set", key, " 0 50 1\r\nx\r\n"), "STORED\r\n", "stored");
+    for (size_t i = 0; i < sizeof reads / sizeof *reads; i++) {
+        mesh_client(&m, 0, &d);
+        m.held[0][1] = true;
+        snprintf(line, sizeof line, "%s %s%s\r\n", reads[i][0], key, reads[i][1]);
+        mesh_say(&m, &d, line, strlen(line), DRIVE_ALL);
+        cr_expect(zero(sz, d.got.len), "early reply to %s", line);
+        m.held[0][1] = false;
+        mesh_pump(&m);
+        cr_expect(d.got.len > 0 && strchr("VH", d.got.ptr[0]) != NULL, "no hit of %s", line);
+        drive_fini(&d);
+    }
+    mesh_fini(&m);
+}
