@@ -86,8 +86,6 @@ must_show(const struct judge *j, const struct call *earlier, const struct call *
     if (earlier->outcome != OUTCOME_OK || !precedes(earlier, c)) {
         return false;
     }
-    /* The reply to a gat waits for the replicas only at quorum. */
-    level = earlier->verb == VERB_GAT && level == LEVEL_ALL ? LEVEL_ONE : level;
     if (level == LEVEL_QUORUM) {
         return true;
     }
