@@ -120,6 +120,7 @@ changes_find(struct changes *c, const struct view *v, const struct view *before)
         (v->replicas != before->replicas && !is_reshaped(v, before))) {
         memset(c->any, 0xff, sizeof c->any);
         memset(c->primary, 0xff, sizeof c->primary);
+        memset(c->moved, 0xff, sizeof c->moved);
         return;
     }
     for (size_t i = 0; v->ring_digest != before->ring_digest && i < ring_points(v->ring); i++) {

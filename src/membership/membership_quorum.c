@@ -183,7 +183,11 @@ membership_quorum_on_version(struct membership *c, uint64_t version, usec_t now)
 void
 membership_quorum_on_uncopied(struct membership *c, struct view *v)
 {
-    consensus_doubt(c->votes.consensus); /* it waits for the offers of serving nodes only */
+    /* No quorum write is acknowledged without an owner that serves. So only a new or returned owner
+     * may lack one. It then waits for the offers, but only for those of serving nodes. */
+    if (!c->quorum.tracks || view_quorum_has_any(v->quorum.moved)) {
+        consensus_doubt(c->votes.consensus);
+    }
     if (c->quorum.tracks) {
         view_quorum_orphan_gains(v, c->view);
     }

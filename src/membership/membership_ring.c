@@ -10,6 +10,7 @@
 #define FORGET_SPREAD  (4 * USEC_PER_SEC) /* random extra delay on all nodes but one */
 #define TAKEN_FOR      (5 * USEC_PER_SEC) /* must exceed RESYNC_EVERY */
 #define RESYNC_EVERY   (3 * USEC_PER_SEC) /* between checks for missed broadcasts */
+#define TAKEOVER_WAIT  (USEC_PER_SEC / 2) /* of a failover, for a node that has the only copies */
 
 /* A node of the ring that is unknown to gossip. */
 struct absent {
@@ -119,6 +120,24 @@ restarted_step(struct membership *c, usec_t now)
     }
 }
 
+/* True if some partition of the next ring has lost half of that many replicas. */
+static bool
+partition_lacks_majority(const struct view *v, unsigned replicas, bool without_self)
+{
+    for (size_t i = 0; i < ring_points(v->next); i++) {
+        uint16_t owner[CLUSTER_OWNERS_MAX];
+        unsigned count = ring_owners_at(v->next, ring_position_at(v->next, i), owner), left = 0;
+
+        for (unsigned k = 0; k < count; k++) {
+            left += v->node[owner[k]].state < MEMBER_DEAD && (owner[k] != v->self || !without_self);
+        }
+        if (2 * left <= replicas) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool
 membership_quorum_is_lost(const struct membership *c, bool without_self)
 {
@@ -137,9 +156,12 @@ membership_quorum_is_lost(const struct membership *c, bool without_self)
         }
     }
     if (c->view->quorum.owners_max != 0) { /* a smaller ring needs fewer replicas */
-        return 2 * gone >= view_quorum_replicas(c->view) && serving > 0;
+        replicas = view_quorum_replicas(c->view);
+    } else if (2 * serving <= replicas) {
+        return false;
     }
-    return 2 * gone >= replicas && 2 * serving > replicas;
+    return 2 * gone >= replicas && serving > 0 &&
+           partition_lacks_majority(c->view, replicas, without_self);
 }
 
 /* True if re-replication cannot wait: some keys have no serving owner or no quorum, or a draining
@@ -187,6 +209,23 @@ failover_leaves_orphans(const struct membership *c)
     return false;
 }
 
+/* True if a node that does not serve has copied its keys, as a demoted one has. It takes over when
+ * another node dies. After a failover it would first have to resync for the next ring. */
+static bool
+takeover_is_near(const struct membership *c)
+{
+    const struct view *v = c->view;
+    struct swim_member m;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        if (n->place == RING_SYNCING && n->info.weight > 0 &&
+            membership_find_live(c, n->info.id, &m) && m.info->ready == v->next_ring_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns the time that a stopped node has announced for its restart, or 0. */
 static usec_t
 restart_time(const struct membership *c, node_id id)
@@ -221,6 +260,10 @@ depose_step(struct membership *c, usec_t now)
         }
         if (leaves_orphans < 0 && op->state != RING_REPLACED) {
             leaves_orphans = after != 0 && failover_leaves_orphans(c);
+        }
+        if (leaves_orphans > 0 && takeover_is_near(c) &&
+            !membership_is_due(c, since + membership_scale(c, TAKEOVER_WAIT), now)) {
+            continue;
         }
         if (cluster_entry_is_serving(op) || membership_entry_is_disputed(op)) {
             bool replaces = leaves_orphans && !membership_quorum_keeps_stopped(c, op->node, true);

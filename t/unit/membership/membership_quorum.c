@@ -217,6 +217,51 @@ Test(membership_quorum, returning_node_takes_over_only_when_it_can_serve_quorum_
     expect_all_ready();
 }
 
+/* Two nodes in each of three zones, with three replicas. Then the comparisons take for ever. */
+static void
+zones_with_a_large_cache(void)
+{
+    for (int i = 0; i < 6; i++) {
+        set(i, "zone", (const char[]){ (char)('a' + i / 2), '\0' });
+    }
+    quorum_cluster(6, "3");
+    pass(5 * SEC);
+    for (int i = 0; i < 6; i++) {
+        world.node[i].copies_late = true;
+    }
+}
+
+Test(membership_quorum, lost_zone_stops_no_key_during_the_comparison)
+{
+    static const usec_t gaps[] = { 0, 50 * MSEC, 10 * SEC };
+
+    for (size_t n = 0; n < sizeof gaps / sizeof *gaps; n++) {
+        zones_with_a_large_cache();
+        world.refuses = true;
+        stop(4);
+        pass(gaps[n]);
+        stop(5);
+        pass(8 * SEC);
+        agree(6, 4);
+        expect_all_ready();
+        cr_expect(eq(int, shown(0, 4)->place, RING_SYNCING), "each key still has a majority");
+        cr_expect(eq(int, shown(0, 5)->place, RING_SYNCING));
+        teardown();
+        setup();
+    }
+}
+
+Test(membership_quorum, deaths_in_two_zones_are_replaced_at_once)
+{
+    zones_with_a_large_cache();
+    stop(3);
+    stop(5);
+    pass(15 * SEC);
+    expect_all_ready();
+    cr_expect(eq(int, shown(0, 3)->place, RING_REPLACED));
+    cr_expect(eq(int, shown(0, 5)->place, RING_REPLACED));
+}
+
 Test(membership_quorum, ring_stays_while_only_absent_nodes_have_some_keys)
 {
     struct membership_out out;

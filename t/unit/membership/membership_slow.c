@@ -156,6 +156,37 @@ Test(membership_slow, node_returns_at_once_if_another_stops_drains_or_dies)
     }
 }
 
+Test(membership_slow, node_takes_over_from_a_dead_one_without_another_resync)
+{
+    for (int count = 3; count <= 6; count++) {
+        teardown();
+        setup();
+        cluster_of(count, "2");
+        demote();
+        world.node[0].copies_late = true;
+        world.refuses = count % 2 == 0;
+        stop(1);
+        cr_expect(lt(i64, time_until_serving(true, 30 * SEC), 8 * SEC), "%d nodes", count);
+        pass(2 * SEC);
+        agree((unsigned)count, (unsigned)count - 1);
+        cr_expect(not(world.node[2].view->orphans));
+    }
+}
+
+Test(membership_slow, failover_waits_only_briefly_for_a_demoted_node)
+{
+    cluster_of(4, "2");
+    demote();
+    world.node[0].is_stuck = true;
+    world.node[0].unacked = 1;
+    stop(1);
+    while (state_at(2, 1) != MEMBER_DEAD) {
+        pass(50 * MSEC);
+    }
+    pass(700 * MSEC);
+    cr_expect(not(shown(2, 1)->serving));
+}
+
 Test(membership_slow, demoted_node_stops_or_drains_without_delay)
 {
     for (int for_good = 0; for_good < 2; for_good++) {
