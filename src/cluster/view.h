@@ -50,6 +50,14 @@ enum view_lag {
     VIEW_LAG_ANY,
 };
 
+/* If only some keys have the level one, a resync takes two rounds. Sessions and locks are then
+ * safe long before a large cache is copied. */
+enum view_part {
+    VIEW_PART_WHOLE,
+    VIEW_PART_PRIORITY, /* the first round: only the keys at all and quorum */
+    VIEW_PART_REST,     /* the second one: all keys, but those only by their versions */
+};
+
 /* Rings that this node has used since its last ownership walk (ownership.h). */
 struct view_past {
     struct ring *ring, *next;
@@ -128,6 +136,7 @@ struct view {
     bool              fallback;    /* any serving node may take a key that has no serving owner */
     bool              orphans;     /* some keys have no serving owner */
     uint64_t          copies;      /* not 0: the resync round to run; a new number restarts it */
+    enum view_part    part;        /* of that round */
     bool              copies_all;  /* the resync includes the keys that it already owns */
     bool              fills;       /* the same, but the copies that it has are current */
     usec_t            told_from;   /* a sender with an older entry stamp for this node does not

@@ -11,6 +11,7 @@
  */
 #include "membership/membership_anti_entropy_impl.h"
 #include "membership/membership_impl.h"
+#include "settings/write_level.h"
 #include <assert.h>
 
 /* For the profile "lan"; see membership_scale(). */
@@ -99,6 +100,20 @@ invariants_check(const struct membership *c)
     assert(c->view->copies <= s->copy_round && c->view->compare_round <= s->compare_round);
 }
 
+/* An older release would send all its keys in both parts. */
+static void
+round_restart(struct membership *c)
+{
+    const struct view *v = c->view;
+    bool has_parts = write_level_uses_one(c->settings) && write_level_may_exceed_one(c->settings);
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        has_parts &= n->state >= MEMBER_DEAD || member_can(&n->info, CAN_PRIORITY);
+    }
+    c->anti_entropy->part = has_parts ? VIEW_PART_PRIORITY : VIEW_PART_WHOLE;
+    c->anti_entropy->copy_round++;
+}
+
 static const struct {
     enum { NODES_SELF, NODES_ALL, NODES_OTHERS } nodes;
     const char *text;
@@ -130,7 +145,7 @@ membership_anti_entropy_request(struct membership *c, enum membership_reason rea
             s->misses_some = true;
             s->compare_round += reasons[reason].nodes == NODES_ALL;
         }
-        s->copy_round++;
+        round_restart(c);
         c->tell_ready |= c->self.ready != 0;
         c->self.ready = 0;
         s->copied = s->caught_up = false;
@@ -156,7 +171,7 @@ membership_anti_entropy_on_levels(struct membership *c)
 {
     if (c->self.phase != PHASE_JOINING && c->self.weight > 0) {
         c->anti_entropy->fills = true;
-        c->anti_entropy->copy_round++;
+        round_restart(c);
     }
 }
 
@@ -172,6 +187,23 @@ membership_anti_entropy_on_demoted(struct membership *c)
     c->anti_entropy->caught_up = false; /* only the barrier of an entry without the mark counts */
 }
 
+static void
+round_end(struct membership *c, usec_t now)
+{
+    struct membership_anti_entropy *s = c->anti_entropy;
+
+    c->view_stale = true;
+    if (s->part == VIEW_PART_PRIORITY) {
+        s->part = VIEW_PART_REST;
+        s->copy_round++;
+        return;
+    }
+    s->copied = true;
+    s->misses_some = s->fills = false;
+    c->self.ready = c->view->next_ring_id;
+    membership_ring_announce(c, now);
+}
+
 void
 membership_anti_entropy_on_progress(struct membership *c, const struct membership_progress *work,
                                     usec_t now)
@@ -180,11 +212,7 @@ membership_anti_entropy_on_progress(struct membership *c, const struct membershi
 
     if (work->copied == c->view->copies && c->view->copies == s->copy_round &&
         c->view->copies != 0 && (!s->copied || s->fills) && work->seen >= c->view->ring_number) {
-        c->view_stale = true;
-        s->copied = true;
-        s->misses_some = s->fills = false;
-        c->self.ready = c->view->next_ring_id;
-        membership_ring_announce(c, now);
+        round_end(c, now);
     }
     if (work->gap != 0) {
         bool has_missed = (work->gap & GAP_MISSED) != 0;
@@ -245,7 +273,8 @@ membership_anti_entropy_may_lack_writes(const struct membership *c)
 {
     const struct membership_anti_entropy *s = c->anti_entropy;
 
-    return s->misses_some || s->ring_missed || c->view->past_lost || (s->was_away && s->unverified);
+    return (s->misses_some && s->part != VIEW_PART_REST) || s->ring_missed ||
+           c->view->past_lost || (s->was_away && s->unverified);
 }
 
 bool
@@ -480,7 +509,9 @@ membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now
     bool primary_went = view_request(c, v, now);
 
     lag_mark(c, v);
-    s->copy_round += primary_went; /* its keys may have moved to a node that was read already */
+    if (primary_went) {
+        round_restart(c); /* its keys may have moved to a node that was read already */
+    }
     if (s->ring_missed) {
         view_lose_past(v);
     }
@@ -497,12 +528,15 @@ resync_instruct(struct membership *c, struct view *v)
         !(view_is_serving(v) && (view_gains(v) || view_inherits(v)))) {
         c->self.ready = v->next_ring_id;
     }
-    s->copy_round += c->view->next_ring_id != v->next_ring_id;
+    if (c->view->next_ring_id != v->next_ring_id) {
+        round_restart(c);
+    }
     v->lacks = c->self.ready != v->next_ring_id;
     v->fills = s->fills && view_is_serving(v);
     v->copies = (v->lacks || v->fills) && !membership_barrier_is_open(c) && !view_has_past(v)
                     ? s->copy_round
                     : 0;
+    v->part = v->copies != 0 ? s->part : VIEW_PART_WHOLE;
     v->copies_all = s->misses_some;
     if (v->lacks) {
         /* If the ring change is reverted, the data for the old ring has missed updates. */

@@ -4,9 +4,7 @@
  * Private to membership_anti_entropy.c and membership_coverage.c. t/model copies and hashes it.
  */
 #pragma once
-#include "base/clock.h"
-#include <stdbool.h>
-#include <stdint.h>
+#include "cluster/view.h"
 
 /* A period in which nodes may miss writes. It lasts a moment longer than its cause, because a
  * report of missed updates may be in flight. */
@@ -19,6 +17,7 @@ struct membership_lapse {
 struct membership_anti_entropy {
     /* The resync or comparison. */
     uint64_t copy_round;    /* incremented to restart it */
+    enum view_part part;    /* of that round */
     uint64_t compare_round; /* incremented to make the other nodes compare */
     usec_t sure_until;      /* this node has received all writes up to this time */
     bool ring_missed;       /* the next view marks all replicas as unverified */

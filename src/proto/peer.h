@@ -190,6 +190,8 @@ enum {
     PEER_REPLICAS = 32,      /* with REPAIR: also the keys of other primaries */
     PEER_RELAYED = 64,     /* of RECORDS: some come from an offer. Of REMOVALS: see above */
     PEER_STAYS = 64,       /* of OFFER: the sender accepts PEER_OFFER_VERIFY, and does not stop */
+    PEER_PRIORITY = 64,    /* of RESYNC, with CAN_PRIORITY: only the keys at all and quorum */
+    PEER_REST = 128,       /* of RESYNC, likewise: the sender has those, so versions suffice */
     PEER_COMPARE = 128,    /* with PEER_GAP: it has missed none, and is only asked to compare */
 };
 

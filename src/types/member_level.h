@@ -40,6 +40,7 @@ enum member_capability {
     /* 0.5.0 */
     CAN_FINDINGS = 5, /* takes the findings of a gateway */
     CAN_RIGHTS = 5,   /* spreads types/rights_news.h */
+    CAN_PRIORITY = 5, /* takes RESYNC with PEER_PRIORITY and PEER_REST */
 };
 
 /* The bits of features that each level has added. The releases test them one by one. */

@@ -55,6 +55,7 @@ struct one {
     bool                disk_hangs; /* it saves no votes */
     usec_t              works_at; /* when its threads adopt the view */
     bool           copies_late; /* it does not come to an end with copying */
+    bool           is_large;    /* the same, but it finishes the keys at all and quorum */
     bool           sweeps_late; /* nor with removing strays */
     bool           moves;       /* its transfers make progress */
     usec_t         restart_time;
@@ -291,11 +292,12 @@ work(int i, struct membership_out *out)
 {
     struct one *n = &world.node[i];
     const struct view *v = n->view;
+    bool is_late = n->copies_late || (n->is_large && v->part != VIEW_PART_PRIORITY);
     struct membership_progress done = { .seen = n->is_stuck ? 0 : v->number,
                                         .adopted = n->unacked > 0 ? 0 : v->number,
                                         .unacked = n->unacked,
                                         .swept = n->sweeps_late ? 0 : v->held_number,
-                                        .copied = n->copies_late ? 0 : v->copies,
+                                        .copied = is_late ? 0 : v->copies,
                                         .unverified = n->offers_late,
                                         .was_full = n->was_full,
                                         .taken_over = n->taken_over,

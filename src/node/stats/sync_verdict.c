@@ -75,7 +75,7 @@ records_judge(const struct node *n, const struct view *v, struct sync_verdict *s
 
     s->is_skewed = clock_skew_lacks_replicas(&n->skew); /* read before it becomes a resync */
     membership_progress_get(n, &work);
-    all = v->copies != 0 && work.copied == v->copies;
+    all = v->copies != 0 && work.copied == v->copies && v->part != VIEW_PART_PRIORITY;
     s->copies = v->copies != 0 && !all;
     s->is_ready = view_is_serving(v) && !v->waits && work.gap == 0 && !v->past_lost && !s->copies &&
                   (all || v->node[v->self].info.ready == v->next_ring_id || !view_gains(v));

@@ -217,6 +217,33 @@ Test(membership_quorum, returning_node_takes_over_only_when_it_can_serve_quorum_
     expect_all_ready();
 }
 
+Test(membership_quorum, doubt_ends_once_the_keys_at_all_and_quorum_are_compared)
+{
+    for (int i = 0; i < 5; i++) {
+        set(i, "replicas", "3");
+        set(i, "write_levels", "lock:=quorum");
+    }
+    cluster(5);
+    for (int i = 0; i < 5; i++) {
+        world.node[i].is_large = true;
+    }
+    stop(4);
+    pass(10 * SEC);
+    consensus_doubt(world.node[0].control->votes.consensus);
+    world.node[0].wake = world.now;
+    pass(SEC);
+    expect_all_ready();
+    for (int i = 0; i < 4; i++) {
+        cr_expect(eq(int, world.node[i].view->part, VIEW_PART_REST), "node %d still compares", i);
+        cr_expect(world.node[i].view->lacks);
+    }
+    stop(3);
+    world.node[0].copies_late = true;
+    pass(10 * SEC);
+    cr_expect(eq(int, world.node[0].view->part, VIEW_PART_PRIORITY), "it begins with those again");
+    cr_expect(not(state_of_node(1)->is_settled));
+}
+
 /* Two nodes in each of three zones, with three replicas. Then the comparisons take for ever. */
 static void
 zones_with_a_large_cache(void)

@@ -314,6 +314,10 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
     struct link *l = peers_at(p, primary);
 
     (void)class_id;
+    if (v->part == VIEW_PART_PRIORITY &&
+        write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_ONE) {
+        return;
+    }
     /* Before its resync, this node lacks the notes to judge a record by itself. */
     if (p->offers->stage == HANDOFF_EARLY &&
         (primary == v->self || !p->offers->selects(w, r, hash))) {

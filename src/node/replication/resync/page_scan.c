@@ -94,6 +94,10 @@ page_scan_wants(const struct worker *w, const struct page_query *q, const struct
     const struct view *v = w->view;
     bool is_own = view_primary(v, r->key, hash) == v->self;
 
+    if ((q->flags & PEER_PRIORITY) &&
+        write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_ONE) {
+        return false;
+    }
     if (q->flags & PEER_REPAIR) {
         return !r->tombstone && r->version <= q->resync.since &&
                (is_own || (q->flags & PEER_REPLICAS) != 0) &&
@@ -111,10 +115,13 @@ page_scan_wants(const struct worker *w, const struct page_query *q, const struct
 }
 
 bool
-page_scan_omits_value(const struct page_query *q, const struct store_record *r)
+page_scan_omits_value(const struct worker *w, const struct page_query *q,
+                      const struct store_record *r)
 {
-    return !q->is_by_hash && r->version <= q->resync.since &&
-           r->value.len >= (q->flags & PEER_REPAIR ? 1 : KNOWN_MIN);
+    return !q->is_by_hash && r->value.len >= (q->flags & PEER_REPAIR ? 1 : KNOWN_MIN) &&
+           (r->version <= q->resync.since ||
+            ((q->flags & PEER_REST) &&
+             write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE));
 }
 
 static bool
@@ -325,7 +332,8 @@ readers_are_due(const struct worker *w, const struct reader *first)
         }
         const struct reader *r = *reader_find(s, n->info.id, flags);
 
-        if (r == NULL || r->ring != v->ring_digest) {
+        if (r == NULL || r->ring != v->ring_digest ||
+            ((flags & PEER_REST) && (r->query.flags & PEER_PRIORITY))) {
             return true;
         }
     }
@@ -384,7 +392,7 @@ reader_feed(struct step *step, struct reader *to, const struct store_record *r, 
     }
     struct queued key = { hash, RECORD_BYTES + r->key.len };
 
-    key.bytes += page_scan_omits_value(&to->query, r) ? 0 : r->value.len;
+    key.bytes += page_scan_omits_value(step->worker, &to->query, r) ? 0 : r->value.len;
     to->cursor = buf_add(&to->queue, &key, sizeof key) ? to->cursor : 0;
     to->queued_bytes += key.bytes;
     step->is_full |= queue_count(to) >= QUEUE_KEYS;

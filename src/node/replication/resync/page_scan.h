@@ -48,7 +48,8 @@ void page_scan_free(struct page_scan *s);
 /* True if the query selects the record; true if it needs only the record's version. */
 bool page_scan_wants(const struct worker *w, const struct page_query *q,
                      const struct store_record *r, uint64_t hash);
-bool page_scan_omits_value(const struct page_query *q, const struct store_record *r);
+bool page_scan_omits_value(const struct worker *w, const struct page_query *q,
+                           const struct store_record *r);
 /* Gets the keys after the query's cursor. lane is below PEER_LANES. Returns false if the requester
  * has to ask again later. */
 bool page_scan_take(struct worker *w, const struct page_query *q, unsigned lane,

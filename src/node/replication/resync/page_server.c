@@ -105,7 +105,7 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
 {
     struct page *p = arg;
     struct worker *w = p->d->worker;
-    bool known = page_scan_omits_value(&p->query, r);
+    bool known = page_scan_omits_value(w, &p->query, r);
     size_t inlined = r->pinned || known ? 0 : r->value.len, head;
     struct record out = record_convert_to_wire(w->node->store, r);
 

@@ -86,9 +86,16 @@ resync_since(const struct worker *w)
 }
 
 static uint8_t
+part_flag(const struct view *v)
+{
+    return v->part == VIEW_PART_PRIORITY ? PEER_PRIORITY : v->part == VIEW_PART_REST ? PEER_REST : 0;
+}
+
+static uint8_t
 resync_flags(const struct view *v)
 {
-    return PEER_WITH_FLOORS | PEER_WITH_REMOVALS | (v->copies_all || v->fills ? PEER_ALL : 0);
+    return PEER_WITH_FLOORS | PEER_WITH_REMOVALS | (v->copies_all || v->fills ? PEER_ALL : 0) |
+           part_flag(v);
 }
 
 static void
@@ -100,7 +107,8 @@ resync_ask(struct link *l, usec_t now)
     /* A late page of the round before must not pass for the other kind. */
     if (r->repair_until != 0) {
         page_pull_ask(l, &r->pull, (uint64_t)now << 8 | 2,
-                      PEER_REPAIR | PEER_REPLICAS | (repair_is_of_owned_keys(l) ? PEER_OWNED : 0),
+                      PEER_REPAIR | PEER_REPLICAS | part_flag(w->view) |
+                          (repair_is_of_owned_keys(l) ? PEER_OWNED : 0),
                       r->repair_until);
     } else {
         page_pull_ask(l, &r->pull, (uint64_t)now << 8 | 1, resync_flags(w->view), resync_since(w));
@@ -223,7 +231,7 @@ resync_run(struct peers *p, usec_t now)
         }
     }
     if (w->index == 0) {
-        copy_keep_review(w, all && v->copies != 0);
+        copy_keep_review(w, all && v->copies != 0 && v->part != VIEW_PART_PRIORITY);
         page_scan_tidy(w);
     }
     if (w->index == 0 && w->node->flash) {

@@ -13,6 +13,8 @@
  * primary's notes on removed records (removal_sync.h) come last. The first worker then hands the
  * remaining records off (handoff.h), and sends the late notes of a repair.
  *
+ * All that runs first for the keys at all and quorum, and then for the others (enum view_part).
+ *
  * Each worker handles a share of the primaries. All calls: the worker's thread.
  */
 #pragma once

@@ -662,3 +662,26 @@ Test(handoff, new_level_drops_only_the_copies_that_the_primary_lacks)
                   "row %zu", i);
     }
 }
+
+Test(handoff, first_part_of_a_resync_offers_only_the_keys_at_all_and_quorum)
+{
+    for (unsigned is_all = 0; is_all <= 1; is_all++) {
+        end();
+        level = is_all ? "write_level=all" : "write_level=one";
+        begin();
+        put_unverified(REPLICA, 150, 9);
+        struct worker *w = m.node[REPLICA].worker;
+        struct view *v = (struct view *)(uintptr_t)w->view;
+
+        v->lacks = true;
+        v->copies = 98;
+        v->part = VIEW_PART_PRIORITY;
+        pass(SEC);
+        cr_expect(w->copied == 98);
+        cr_expect_eq(visible(PRIMARY), is_all ? version(150) : 0);
+        v->copies = 99;
+        v->part = VIEW_PART_REST;
+        pass(SEC);
+        cr_expect(settled_on(150));
+    }
+}

@@ -5,6 +5,7 @@
 #include "frames.h"
 #include "mesh.h"
 #include "proto/record_codec.h"
+#include "store/store_replication.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
@@ -14,6 +15,7 @@
 #define LONG 300000
 
 static uint8_t      flags; /* of its requests */
+static const char  *levels;
 static struct mesh  m;
 static struct drive d; /* the link by which node 1 asks node 0 */
 
@@ -21,7 +23,7 @@ static struct drive d; /* the link by which node 1 asks node 0 */
 static void
 begin(void)
 {
-    mesh_init(&m, 2, NULL);
+    mesh_init(&m, 2, (const char *const[]){ levels, NULL });
     m.replicas = 2;
     m.place[1] = RING_JOINING;
     mesh_settle(&m);
@@ -156,6 +158,41 @@ Test(resync, pages_go_on_from_the_cursor_until_all_is_read)
     cr_expect(eq(uint, lacks, 0u));
     cr_expect(eq(uint, twice, 0u));
     cr_expect(lt(uint, 5u, pages));
+}
+
+Test(resync, keys_at_all_and_quorum_come_first_and_travel_once)
+{
+    static unsigned seen[2][KEYS];
+    size_t bytes[2] = { 0 };
+    static char value[5000];
+    char key[32];
+
+    end();
+    levels = "write_levels=k1=all,k2=quorum";
+    begin();
+    for (unsigned i = 0; i < 300; i++) {
+        struct store_record r = { .key = slice_of(key, (size_t)sprintf(key, "k%u", i)),
+                                  .value = slice_of(value, i < 100 ? 10 : sizeof value),
+                                  .version = store_version_at(m.node[0].node->store, DRIVE_START) };
+
+        cr_assert(eq(int, store_merge(m.node[0].worker->ctx, &r), STORE_MERGED));
+    }
+    for (unsigned part = 0; part < 2; part++) {
+        struct page p = { 0 };
+
+        flags = part == 0 ? PEER_PRIORITY : PEER_REST;
+        do {
+            p = ask(goal(), mesh_id(1), p.cursor, seen[part]);
+            bytes[part] += p.bytes;
+        } while (!p.last);
+    }
+    for (unsigned i = 0; i < 300; i++) {
+        snprintf(key, sizeof key, "%u", i);
+        cr_expect(eq(uint, seen[0][i], key[0] == '1' || key[0] == '2'), "k%u", i);
+        cr_expect(eq(uint, seen[1][i], 1), "the levels may have changed in between: k%u", i);
+    }
+    cr_expect(lt(sz, 200 * 5000, bytes[0]));
+    cr_expect(lt(sz, bytes[1], 20000));
 }
 
 static void
