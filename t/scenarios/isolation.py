@@ -186,6 +186,28 @@ def rolling_restart_by_readiness_keeps_the_keys_of_one_seed():
             tap.is_(found.count(b"VALUE "), len(keys), "all keys are left")
 
 
+def restarted_seed_waits_for_members_that_call_late():
+    """Members before 0.5.0 can take 15 s. A first start beside it shows when three have passed."""
+    port = free_ports(1)[0]
+    with site(join=at(port)) as c:
+        c.add(cluster_port=port)
+        c.add()
+        c.agree()
+        c.node(1).proc.send_signal(signal.SIGSTOP)
+        try:
+            c.kill(0)
+            seed = c.restart(0, cluster_port=port)
+            for _ in range(2):
+                with site() as other:
+                    is_well(other.node(other.add(join=None)), "a first start is ready")
+            tap.is_(web.status(seed, "GET", "/health/ready"), 503, "the seed still waits")
+            code, said = seed.ctl("sync-status")
+            tap.ok(code != 0 and "members of an earlier run" in said, "sync-status says why", said)
+        finally:
+            c.node(1).proc.send_signal(signal.SIGCONT)
+        is_well(seed, "until the member calls", alive="2")
+
+
 def first_node_serves_while_it_waits_for_calls():
     with site() as c:
         node = c.node(c.add(join=None))
@@ -227,6 +249,7 @@ if __name__ == "__main__":
             remembered_members_serve_as_seeds,
             node_that_only_itself_has_as_a_seed_returns,
             rolling_restart_by_readiness_keeps_the_keys_of_one_seed,
+            restarted_seed_waits_for_members_that_call_late,
             first_node_serves_while_it_waits_for_calls,
             reload_changes_seeds_but_no_role,
             seeds_of_the_join_command_are_unsaved,

@@ -121,7 +121,7 @@ answer_explain(struct slice a, struct slice first, char *out, size_t size)
 
     out[0] = '\0';
     if (!joins && cluster_rules_awaits_calls(a)) {
-        snprintf(out, size, "has started alone, and waits 3 s for members of an earlier run");
+        snprintf(out, size, "has started alone, and waits for members of an earlier run");
     } else if (stat_rows_says(a, "isolated", "yes") && (!joins || lacks_seeds)) {
         snprintf(out, size, "%shas not found its cluster: %s (join)",
                  joins ? "is not ready (joining) and " : "",

@@ -15,6 +15,7 @@
 
 #define SEED_CALL_ROUNDS 10 /* between calls to stale seeds */
 #define CALLED_ROUNDS    3  /* in which the members call a seed that has restarted */
+#define OLD_CALL_ROUNDS  28 /* the same for members before 0.5.0, which call every 5 to 15 s */
 
 void
 cluster_io_recall(struct cluster_io *g, struct slice saved_ring)
@@ -89,7 +90,7 @@ cluster_io_on_search(struct ev_loop *ev, struct ev_timer *w, int events)
 
     (void)ev;
     (void)events;
-    g->searched_view = g->search_rounds == CALLED_ROUNDS ? 0 : g->searched_view;
+    g->searched_view = g->is_first && is_isolated ? 0 : g->searched_view; /* its wait may end */
     if (stopped != NULL && !is_isolated) {
         call(g, stopped);
         return;
@@ -110,6 +111,16 @@ cluster_io_on_search(struct ev_loop *ev, struct ev_timer *w, int events)
     }
 }
 
+/* True while members may still call a node that needs no other one. It waits longer if its last run
+ * had peers that it cannot call itself. */
+static bool
+may_be_called(const struct cluster_io *g)
+{
+    bool is_missed = g->places.had_peers && g->isolation.former_count == 0 && !g->has_met;
+
+    return g->search_rounds < (is_missed ? cluster_io_scale(g, OLD_CALL_ROUNDS) : CALLED_ROUNDS);
+}
+
 static enum member_search
 search_next(struct cluster_io *g, const struct view *v)
 {
@@ -117,7 +128,7 @@ search_next(struct cluster_io *g, const struct view *v)
 
     g->is_first |=
         g->join[0] == '\0' || (next == SEARCH_DONE && membership_alive(g->membership) <= 1);
-    return g->is_first ? isolation_next_of_first(v, g->search_rounds < CALLED_ROUNDS) : next;
+    return g->is_first ? isolation_next_of_first(v, may_be_called(g)) : next;
 }
 
 /* True if only the calls of other members would bring this node back after a restart. */

@@ -146,6 +146,25 @@ cluster_sockets_close(struct cluster_sockets *all)
     all->loop = NULL;
 }
 
+/* The kernel keeps a closed connection for a minute. Without SO_REUSEADDR, that fails a bind. */
+static bool
+address_had_connections(const struct sockaddr *sa, socklen_t len)
+{
+    int fd = socket(sa->sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const int on = 1;
+
+    if (fd < 0) {
+        return false;
+    }
+    if (sa->sa_family == AF_INET6) { /* else this process's socket for IPv4 would count */
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
+    }
+    bool is_in_use = bind(fd, sa, len) < 0 && errno == EADDRINUSE;
+
+    (void)close(fd);
+    return is_in_use;
+}
+
 /* Opens both sockets of one address.  Port 0 picks a free port and sets all->port. */
 static err_t
 place_open(struct cluster_sockets *all, const struct sockaddr *sa, struct err_detail *d)
@@ -171,6 +190,7 @@ place_open(struct cluster_sockets *all, const struct sockaddr *sa, struct err_de
     *p = (struct place){ .all = all, .udp_fd = -1 };
     a.port = (uint16_t)all->port;
     len = sockaddr_of(&a, &at);
+    all->had_peers |= address_had_connections((struct sockaddr *)&at, len);
     e = listener_open_tcp(&p->tcp, (struct sockaddr *)&at, len,
                           (int)all->settings->net.backlog, d);
     if (e) {
@@ -224,6 +244,7 @@ places_open_at(struct cluster_sockets *all, unsigned port, struct err_detail *d)
     err_t e = ERR_OK;
 
     all->port = port;
+    all->had_peers = false;
     while (rest != NULL && !e) {
         struct listen_addr_spec spec;
 

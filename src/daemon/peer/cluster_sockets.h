@@ -44,6 +44,7 @@ struct cluster_sockets {
     struct place                      place[CLUSTER_SOCKETS_MAX];
     size_t                            count;
     size_t                            advertised; /* index of the place that is tried first */
+    bool                              had_peers;  /* within a minute before this process began */
     /* they do not accept until cluster_sockets_resume() */
     bool                              paused;
     char                              rx[PLACE_RX_BYTES];
