@@ -621,6 +621,12 @@ view_is_promoted(const struct view *v)
 }
 
 bool
+view_has_serving_owner(const struct view *v, uint32_t position)
+{
+    return ring_primary(v, v->ring, position) != VIEW_NO_NODE;
+}
+
+bool
 view_has_orphans(const struct view *v)
 {
     bool all_act = true;
@@ -629,7 +635,7 @@ view_has_orphans(const struct view *v)
         all_act = all_act && (!v->node[i].in_ring || v->node[i].serving);
     }
     for (size_t i = 0; !all_act && i < ring_points(v->ring); i++) {
-        if (ring_primary(v, v->ring, ring_position_at(v->ring, i)) == VIEW_NO_NODE) {
+        if (!view_has_serving_owner(v, ring_position_at(v->ring, i))) {
             return true;
         }
     }

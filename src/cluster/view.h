@@ -317,7 +317,9 @@ bool view_inherits_at(const struct view *v, uint16_t place, uint32_t position,
 bool view_inherits(const struct view *v);
 /* True if only the next ring makes this node the first owner of some keys. */
 bool view_is_promoted(const struct view *v);
-/* True if some keys have no serving owner. */
+/* True if the current ring has an owner that serves the keys at a position. */
+bool view_has_serving_owner(const struct view *v, uint32_t position);
+/* True if some keys have none. */
 bool view_has_orphans(const struct view *v);
 
 /* The highest role that a node has for keys that it has not copied. */

@@ -181,6 +181,17 @@ membership_anti_entropy_on_catch_up(struct membership *c)
     c->anti_entropy->caught_up = c->anti_entropy->copied;
 }
 
+bool
+membership_anti_entropy_stays_current(struct membership *c)
+{
+    bool is_current = membership_anti_entropy_is_verified(c) && !c->anti_entropy->fills &&
+                      c->self.ready == c->view->next_ring_id && c->slow.device == CLUSTER_DEVICE_OK &&
+                      membership_self_entry(c)->state == RING_SYNCING;
+
+    c->anti_entropy->copied |= is_current;
+    return is_current;
+}
+
 void
 membership_anti_entropy_on_demoted(struct membership *c)
 {

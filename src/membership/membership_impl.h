@@ -246,6 +246,8 @@ unsigned membership_replicas(const struct membership *c);
 /* True if the level quorum is in use, and some keys may lack a quorum that re-replication would
  * restore. without_self: once this node has stopped. */
 bool membership_quorum_is_lost(const struct membership *c, bool without_self);
+/* True if a failover of the dead nodes would leave some keys without an owner that serves. */
+bool membership_ring_leaves_orphans(const struct membership *c);
 /* Gossips c->self with the current ring digest. */
 void membership_ring_announce(struct membership *c, usec_t now);
 /* Records that a live node that started earlier has this node's id. */
@@ -359,6 +361,8 @@ void membership_anti_entropy_on_contact_lost(struct membership *c, usec_t now);
 void membership_anti_entropy_on_resync(struct membership *c, usec_t now);
 void membership_anti_entropy_on_catch_up(struct membership *c);
 void membership_anti_entropy_on_demoted(struct membership *c);
+/* Returns true if its demotion needs no resync: it has all writes, and gets the next as a replica. */
+bool membership_anti_entropy_stays_current(struct membership *c);
 /* The workers may have ended the resync, or found a gap. */
 void membership_anti_entropy_on_progress(struct membership *c,
                                          const struct membership_progress *work, usec_t now);

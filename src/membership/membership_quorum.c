@@ -308,6 +308,9 @@ membership_quorum_delays_takeover(struct membership *c, usec_t now)
     if (!state->is_used || !state->has_leases || state->is_settled) {
         return false;
     }
+    if (!c->view->orphans && membership_ring_leaves_orphans(c)) {
+        return false; /* the failover waits for this node, and no ring settles before that */
+    }
     /* With orphans, some keys have no owner that serves. */
     if (!c->view->orphans && membership_others_compare(c)) {
         q->compared_at = now;

@@ -184,10 +184,8 @@ node_goes_on(const struct membership *c, const struct view_node *n)
     return n->serving && membership_find_live(c, n->info.id, &m);
 }
 
-/* True if a failover would leave keys to a fallback node, which the next epoch would take them from
- * again. Its writes of that moment could outrank later ones of their next primary. */
-static bool
-failover_leaves_orphans(const struct membership *c)
+bool
+membership_ring_leaves_orphans(const struct membership *c)
 {
     const struct view *v = c->view;
     unsigned out = 0;
@@ -258,8 +256,10 @@ depose_step(struct membership *c, usec_t now)
             membership_wake_by(c, said + MEMBERSHIP_NEWS_FRESH);
             continue; /* its entry is newer than its death: it is coming back */
         }
+        /* The next epoch would take them from the fallback node again, whose writes of that moment
+         * could outrank later ones. */
         if (leaves_orphans < 0 && op->state != RING_REPLACED) {
-            leaves_orphans = after != 0 && failover_leaves_orphans(c);
+            leaves_orphans = after != 0 && membership_ring_leaves_orphans(c);
         }
         if (leaves_orphans > 0 && takeover_is_near(c) &&
             !membership_is_due(c, since + membership_scale(c, TAKEOVER_WAIT), now)) {
@@ -392,13 +392,14 @@ given_up_step(struct membership *c, usec_t now)
 }
 
 /* Removes replaced nodes once re-replication is complete. Until then only the next ring assigns
- * their keys, and a joining node could take those from the only node that stores them. */
+ * their keys, and a joining node could take those from the only node that stores them. Joins end
+ * first: no node has copied its share of a ring that lacks both. */
 static void
 lost_step(struct membership *c, usec_t now)
 {
     if (c->self.phase != PHASE_UP || c->view_stale || c->self.ready != c->view->next_ring_id ||
-        !membership_others_ready(c) || membership_others_drain(c) || c->quorum.holds_ring ||
-        membership_quorum_keeps_dead(c)) {
+        !membership_others_ready(c) || membership_others_drain(c) || membership_others_join(c) ||
+        c->quorum.holds_ring || membership_quorum_keeps_dead(c)) {
         return;
     }
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {

@@ -266,7 +266,10 @@ change_apply(struct membership *c, enum change_kind change, usec_t now)
 {
     bool is_stopping = c->self.phase == PHASE_DRAINING;
 
-    if ((change == CHANGE_RESYNC || change == CHANGE_DEMOTE) && !is_stopping) {
+    if (change == CHANGE_DEMOTE && c->self.phase == PHASE_UP &&
+        membership_anti_entropy_stays_current(c)) {
+        membership_self_step_down(c, now);
+    } else if ((change == CHANGE_RESYNC || change == CHANGE_DEMOTE) && !is_stopping) {
         membership_self_step_down(c, now);
         membership_anti_entropy_on_resync(c, now);
         c->told_from = membership_self_entry(c)->stamp;

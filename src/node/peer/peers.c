@@ -209,6 +209,30 @@ links_request_resync(struct peers *p, const struct view *v)
     p->compare_round = v->compare_round;
 }
 
+/* Counts the frames that a barrier waits for. If no key has moved, a dead node needs none of them.
+ * Its failover may in turn be waiting for the node that has begun the barrier. */
+static void
+ring_follow(struct peers *p, const struct view *v, usec_t now)
+{
+    uint64_t primaries = v->ring_id + 3 * v->next_ring_id;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        primaries += v->node[i].serving ? v->node[i].info.id : 0;
+    }
+    p->copies_old = p->copies_flight;
+    for (unsigned i = 0; primaries == p->primaries && i < p->at_count; i++) {
+        struct request *r = p->at[i] && v->node[i].state == MEMBER_DEAD ? p->at[i]->newest : NULL;
+
+        for (; r && r->ring_number == p->ring_number; r = r->older) {
+            r->ring_number = v->ring_number;
+            p->copies_old--;
+        }
+    }
+    p->primaries = primaries;
+    p->ring_number = v->ring_number;
+    p->ring_since = now;
+}
+
 void
 peers_view(struct peers *p, const struct view *v, usec_t now)
 {
@@ -221,9 +245,7 @@ peers_view(struct peers *p, const struct view *v, usec_t now)
     links_reroute(p, v, now);
     links_request_resync(p, v);
     if (p->ring_number != v->ring_number) {
-        p->ring_number = v->ring_number;
-        p->ring_since = now;
-        p->copies_old = p->copies_flight;
+        ring_follow(p, v, now);
     }
     applied_view_update(p);
     p->retrying_at = now;

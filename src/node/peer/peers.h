@@ -111,6 +111,7 @@ struct peers {
     usec_t            retrying_at; /* time of the next retry */
     uint32_t          origin;      /* tags frames; unique per worker and process start */
     uint64_t          ring_number;   /* ring_number of the view */
+    uint64_t          primaries;     /* digest of its rings, and of the nodes that serve */
     usec_t            ring_since;    /* when it changed */
     usec_t            invalidated_at; /* as a replica, unless 0: invalidation.h */
     unsigned          copies_flight; /* frames of records that are not acknowledged, */

@@ -8,6 +8,7 @@
 #include "membership_net.h"
 #include "store/store.h"
 #include "store/store_replication.h"
+#include "types/pools.h"
 
 TestSuite(membership_quorum, .init = setup, .fini = teardown);
 
@@ -219,9 +220,12 @@ Test(membership_quorum, returning_node_takes_over_only_when_it_can_serve_quorum_
 
 Test(membership_quorum, doubt_ends_once_the_keys_at_all_and_quorum_are_compared)
 {
+    static const struct pools locks = { .levels = 1u << WRITE_LEVEL_QUORUM };
+
     for (int i = 0; i < 5; i++) {
         set(i, "replicas", "3");
         set(i, "write_levels", "lock:=quorum");
+        world.node[i].settings.pools = &locks; /* a node would build them from that */
     }
     cluster(5);
     for (int i = 0; i < 5; i++) {
@@ -287,6 +291,29 @@ Test(membership_quorum, deaths_in_two_zones_are_replaced_at_once)
     expect_all_ready();
     cr_expect(eq(int, shown(0, 3)->place, RING_REPLACED));
     cr_expect(eq(int, shown(0, 5)->place, RING_REPLACED));
+}
+
+Test(membership_quorum, lost_node_is_removed_only_after_its_successor_has_joined)
+{
+    for (int i = 0; i < 5; i++) {
+        set(i, "rereplicate_after", "1s");
+    }
+    set(4, "replicas", "3");
+    set(4, "write_level", "quorum");
+    quorum_cluster(4, "3");
+    world.node[0].copies_late = true;
+    stop(3);
+    pass(10 * SEC);
+    start_again(4);
+    pass(5 * SEC);
+    world.node[0].copies_late = false;
+    for (int turn = 0; turn < 5000 && !serving(4); turn++) {
+        cr_assert(view_find(world.node[0].view, id_of(3)) != VIEW_NO_NODE);
+        cr_assert(shown(0, 3)->in_ring || shown(0, 4)->in_ring);
+        pass(MSEC);
+    }
+    pass(2 * SEC);
+    agree(4, 4);
 }
 
 Test(membership_quorum, ring_stays_while_only_absent_nodes_have_some_keys)

@@ -161,14 +161,15 @@ Test(membership_slow, node_takes_over_from_a_dead_one_without_another_resync)
     for (int count = 3; count <= 6; count++) {
         teardown();
         setup();
+        set(2, "write_levels", count > 4 ? "lock:=quorum" : "");
         cluster_of(count, "2");
-        demote();
         world.node[0].copies_late = true;
+        demote();
         world.refuses = count % 2 == 0;
         stop(1);
         cr_expect(lt(i64, time_until_serving(true, 30 * SEC), 8 * SEC), "%d nodes", count);
         pass(2 * SEC);
-        agree((unsigned)count, (unsigned)count - 1);
+        cr_expect(eq(uint, acting(2), (unsigned)count - 1));
         cr_expect(not(world.node[2].view->orphans));
     }
 }

@@ -184,15 +184,25 @@ others_have_pulled(struct peers *p, usec_t now)
     return true;
 }
 
+/* True if other nodes may have missed the record, or if no owner of its key serves. The key then
+ * misses until this node has offered it. */
+static bool
+record_is_urgent(const struct worker *w, const struct store_record *r, uint64_t hash)
+{
+    return (repair_needs_records(w) && repair_needs_record(w, r, hash)) ||
+           (w->view->orphans &&
+            !view_has_serving_owner(w->view, ring_position(w->view->ring, r->key, hash)));
+}
+
 /* True once the first worker has ended its early walk. If not, another one looks again soon. */
 static bool
 round_may_begin(struct peers *p, usec_t now)
 {
     struct worker *w = p->worker;
     _Atomic uint64_t *offered = &w->node->offered_early;
-    bool is_needed = repair_needs_records(w);
+    bool is_needed = repair_needs_records(w) || (w->view->orphans && !view_is_serving(w->view));
 
-    if (w->index == 0 && handoff_early_step(p, is_needed ? repair_needs_record : NULL, now)) {
+    if (w->index == 0 && handoff_early_step(p, is_needed ? record_is_urgent : NULL, now)) {
         atomic_store_explicit(offered, w->view->copies, memory_order_release);
     }
     if (!is_needed || atomic_load_explicit(offered, memory_order_acquire) == w->view->copies) {

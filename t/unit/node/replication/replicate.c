@@ -680,3 +680,26 @@ Test(replicate, at_level_all_a_read_that_sets_the_expiry_waits_for_the_copy)
     }
     mesh_fini(&m);
 }
+
+Test(replicate, barrier_waits_for_a_dead_replica_only_if_keys_move)
+{
+    char key[64];
+
+    for (unsigned moves = 0; moves <= 1; moves++) {
+        begin(3, 3, NULL);
+        m.place[2] = RING_SYNCING;
+        m.is_demoted[2] = true;
+        mesh_settle(&m);
+        mesh_key(&m, 0, "key", 0, key);
+        m.held[0][1] = true;
+        ask_key(0, "set", key, " 0 0 1\r\nv\r\n");
+        m.dead[1] = true;
+        m.is_demoted[2] = false;
+        m.place[2] = moves ? RING_UP : RING_SYNCING;
+        mesh_settle(&m);
+        const struct worker *w = m.node[0].worker;
+
+        cr_expect(eq(int, atomic_load(&w->applied_view) == w->view->number, !moves));
+        mesh_fini(&m);
+    }
+}

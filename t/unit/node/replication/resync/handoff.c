@@ -685,3 +685,18 @@ Test(handoff, first_part_of_a_resync_offers_only_the_keys_at_all_and_quorum)
         cr_expect(settled_on(150));
     }
 }
+
+Test(handoff, key_without_a_serving_owner_is_offered_before_the_resync)
+{
+    put_unverified(REPLICA, 150, 9);
+    m.dead[PRIMARY] = true;
+    m.place[PRIMARY] = RING_REPLACED;
+    m.place[REPLICA] = RING_SYNCING;
+    m.copies = 7;
+    mesh_settle_and_sweep(&m);
+    for (int turn = 0; turn < 200 && visible(OTHER) == 0; turn++) {
+        cr_assert_eq(drive_metric(&m.node[REPLICA], M_PULLED_BYTES), 0);
+        pass(5 * MSEC);
+    }
+    cr_expect_eq(visible(OTHER), version(150));
+}
