@@ -185,7 +185,8 @@ bool
 membership_anti_entropy_stays_current(struct membership *c)
 {
     bool is_current = membership_anti_entropy_is_verified(c) && !c->anti_entropy->fills &&
-                      c->self.ready == c->view->next_ring_id && c->slow.device == CLUSTER_DEVICE_OK &&
+                      c->self.ready == c->view->next_ring_id &&
+                      c->slow.device == CLUSTER_DEVICE_OK &&
                       membership_self_entry(c)->state == RING_SYNCING;
 
     c->anti_entropy->copied |= is_current;

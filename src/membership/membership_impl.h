@@ -361,7 +361,7 @@ void membership_anti_entropy_on_contact_lost(struct membership *c, usec_t now);
 void membership_anti_entropy_on_resync(struct membership *c, usec_t now);
 void membership_anti_entropy_on_catch_up(struct membership *c);
 void membership_anti_entropy_on_demoted(struct membership *c);
-/* Returns true if its demotion needs no resync: it has all writes, and gets the next as a replica. */
+/* Returns true if its demotion needs no resync: it has all writes, and stays a replica. */
 bool membership_anti_entropy_stays_current(struct membership *c);
 /* The workers may have ended the resync, or found a gap. */
 void membership_anti_entropy_on_progress(struct membership *c,

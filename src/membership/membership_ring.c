@@ -256,7 +256,7 @@ depose_step(struct membership *c, usec_t now)
             membership_wake_by(c, said + MEMBERSHIP_NEWS_FRESH);
             continue; /* its entry is newer than its death: it is coming back */
         }
-        /* The next epoch would take them from the fallback node again, whose writes of that moment
+        /* The next epoch would take them from the fallback node again. Its writes of that moment
          * could outrank later ones. */
         if (leaves_orphans < 0 && op->state != RING_REPLACED) {
             leaves_orphans = after != 0 && membership_ring_leaves_orphans(c);

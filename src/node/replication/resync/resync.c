@@ -88,7 +88,7 @@ resync_since(const struct worker *w)
 static uint8_t
 part_flag(const struct view *v)
 {
-    return v->part == VIEW_PART_PRIORITY ? PEER_PRIORITY : v->part == VIEW_PART_REST ? PEER_REST : 0;
+    return v->part == VIEW_PART_WHOLE ? 0 : v->part == VIEW_PART_REST ? PEER_REST : PEER_PRIORITY;
 }
 
 static uint8_t
