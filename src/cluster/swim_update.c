@@ -221,8 +221,8 @@ info_equal(const struct member_info *a, const struct member_info *b)
            a->ring_digest == b->ring_digest && a->ready == b->ready && a->keys == b->keys &&
            cluster_config_diff(&a->asks, &b->asks) == 0 && a->unsaved == b->unsaved &&
            strcmp(a->host, b->host) == 0 && strcmp(a->zone, b->zone) == 0 &&
-           a->guards == b->guards && strcmp(a->name, b->name) == 0 &&
-           strcmp(a->release, b->release) == 0;
+           a->guards == b->guards && a->rights == b->rights && a->operators == b->operators &&
+           strcmp(a->name, b->name) == 0 && strcmp(a->release, b->release) == 0;
 }
 
 /* True if info is the stored announcement, with the fields that an older node has dropped. */

@@ -20,7 +20,6 @@
 #include "node/core/worker.h"
 
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

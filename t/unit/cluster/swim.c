@@ -1693,6 +1693,26 @@ Test(swim, a_change_reaches_all)
     world_end();
 }
 
+Test(swim, change_of_rights_alone_is_reported)
+{
+    struct member_info info = info_of(3, 0);
+    uint32_t *field[] = { &info.rights, &info.operators };
+
+    cluster_begin(4, 31);
+    info.features |= CLUSTER_NAMED | CLUSTER_ASKS;
+    node_step(3, &(struct swim_event){ .kind = SWIM_INFO, .info = &info });
+    world_run(world.now + 2 * SEC);
+    for (size_t i = 0; i < 2; i++) {
+        size_t before = noted_count(SWIM_CHANGED);
+
+        *field[i] = 7;
+        node_step(3, &(struct swim_event){ .kind = SWIM_INFO, .info = &info });
+        world_run(world.now + 2 * SEC);
+        cr_expect(eq(sz, noted_count(SWIM_CHANGED), before + 3), "field %zu", i);
+    }
+    world_end();
+}
+
 /* -- whatever comes ---------------------------------------------------------------------------- */
 
 /* What must hold between any two steps; incarnation[] is what was held of each id before. */
