@@ -13,9 +13,9 @@
  */
 #include "effort.h"
 #include "judged/copies.h"
+#include "judged/episode.h"
 #include "judged/mutants.h"
 #include "judged/watch.h"
-#include "judged/workload.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +24,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define SECONDS(n)    ((n)*USEC_PER_SEC)
 #define MUTANT_SEEDS  50u /* at most */
 #define EXACT_PERCENT 25u /* of the reads of a batch at least, for which no miss was allowed */
 
@@ -38,89 +37,6 @@ struct options {
 struct totals {
     uint64_t seeds, passed, reads, exact;
 };
-
-/* No value is written meanwhile, so no node has a reason to evict. */
-static void
-episode_audit(struct workload *w, struct episode *e)
-{
-    struct testbed *t = w->testbed;
-
-    workload_rest(w);
-    testbed_run(t, 1500 * USEC_PER_MSEC);
-    workload_audit(w, LEVEL_ALL, false);
-    e->began = t->world.now;
-    testbed_fail(t, e);
-    mutant_on_failure(t);
-    workload_audit(w, LEVEL_ALL, scenario_is_of_device(e->failure));
-    w->ledger.written++; /* an audit says nothing about later times */
-    workload_audit(w, LEVEL_QUORUM, true);
-    testbed_run(t, e->span);
-}
-
-static void
-episode_load(struct workload *w, struct episode *e)
-{
-    struct testbed *t = w->testbed;
-    unsigned other = (e->victim + 2) % t->scenario->nodes;
-    bool is_late = e->span > SECONDS(6) && scenario_splits(e->failure);
-    usec_t first = is_late ? SECONDS(5) + 500 * USEC_PER_MSEC : 0;
-
-    e->began = t->world.now;
-    testbed_fail(t, e);
-    mutant_on_failure(t);
-    if (e->failure == FAILURE_LOST_REPLIES) {
-        workload_burst(w, other, t->scenario->burst);
-    }
-    if (e->flushes && !is_late) {
-        workload_flush(w, e->span % 2000 == 0 ? other : t->scenario->nodes);
-    }
-    w->pace = WORKLOAD_HURRIES;
-    testbed_run(t, 200 * USEC_PER_MSEC);
-    w->pace = WORKLOAD_RUNS;
-    testbed_run(t, first);
-    if (e->flushes && is_late) {
-        workload_flush(w, e->victim);
-    }
-    testbed_run(t, e->span - first);
-}
-
-static void
-sync_await(struct workload *w)
-{
-    w->pace = WORKLOAD_IDLES;
-    workload_await_sync(w);
-    testbed_assert_settings(w->testbed);
-}
-
-/* The judge knows of no failure yet, so it lets no error and no older value pass. */
-static void
-settings_change(struct workload *w, unsigned changes, usec_t lead)
-{
-    testbed_change(w->testbed, changes, rng_next(&w->rng));
-    w->pace = WORKLOAD_RUNS;
-    testbed_run(w->testbed, lead != 0 ? lead : SECONDS(1));
-    if (lead == 0) {
-        sync_await(w);
-    }
-}
-
-static void
-episode_run(struct workload *w, struct episode *e)
-{
-    w->pace = WORKLOAD_HURRIES;
-    testbed_run(w->testbed, 300 * USEC_PER_MSEC);
-    if (e->changes != 0) {
-        settings_change(w, e->changes, e->lead);
-    }
-    e->replicas = (e->changes & CHANGES_REPLICAS) && e->lead != 0 ? 2 : w->testbed->replicas;
-    (e->is_audited ? episode_audit : episode_load)(w, e);
-    testbed_mend(w->testbed, e);
-    e->ended = w->testbed->world.now;
-    w->pace = WORKLOAD_RUNS;
-    testbed_run(w->testbed, SECONDS(1));
-    sync_await(w);
-    e->healed = w->testbed->world.now;
-}
 
 /* The cluster that the seeds of a family start from. */
 static struct scenario scenario;
@@ -155,7 +71,7 @@ family_begin(const struct options *o, uint64_t seed)
     workload_await_sync(&workload);
     workload_fill(&workload);
     if (scenario.gets_levels_late) {
-        settings_change(&workload, CHANGES_RULES, 0);
+        episode_change_settings(&workload, CHANGES_RULES, 0);
         workload.judge.reserved_at = testbed.world.now;
         workload_rest(&workload);
         copies_assert(&testbed);
@@ -171,7 +87,7 @@ seed_run(const struct options *o, uint64_t seed, struct totals *sum)
     seed_choose(o, seed);
     rng_init(&w->rng, seed);
     for (unsigned i = 0; i < scenario.count; i++) {
-        episode_run(w, &scenario.episode[i]);
+        episode_run(w, &scenario, &scenario.episode[i]);
     }
     w->pace = WORKLOAD_HURRIES;
     testbed_run(&testbed, 300 * USEC_PER_MSEC);
@@ -299,7 +215,7 @@ main(int argc, char **argv)
         return 0;
     }
     if (argc == 1) {
-        family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURES - 1, sum);
+        family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURE_DEVICE_DRAIN, sum);
         family_run((struct options){ .seed = 100, .seeds = 4, .changes = true }, FAILURE_CRASH,
                    sum);
         o.seeds = effort(0, 60);

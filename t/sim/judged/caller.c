@@ -270,6 +270,13 @@ caller_fill(struct caller *c, const char *key, uint32_t size, unsigned ttl)
     caller_wake(c);
 }
 
+void
+caller_tell(struct caller *c, const char *line)
+{
+    sim_need(buf_printf(&c->out, "%s\r\n", line));
+    caller_wake(c);
+}
+
 usec_t
 caller_waits_since(const struct caller *c)
 {

@@ -41,5 +41,7 @@ void caller_hang_up(struct caller *c);
 void caller_send(struct caller *c, struct call call);
 /* Sets a key that the ledger does not know, without a reply. Half of its value compresses. */
 void caller_fill(struct caller *c, const char *key, uint32_t size, unsigned ttl);
+/* Sends a command that the ledger does not know. It must get no reply. */
+void caller_tell(struct caller *c, const char *line);
 /* Returns since when the oldest call has been waiting; INT64_MAX: there is none. */
 usec_t caller_waits_since(const struct caller *c);

@@ -38,7 +38,10 @@ key_assert(struct testbed *t, const struct host *primary, const char *name)
         (own.expires != 0 && own.expires <= store_seconds(primary->upkeep_ctx) + EXPIRES_SOON)) {
         return;
     }
-    for (const struct host *h = t->host; h < t->host + t->scenario->nodes; h++) {
+    for (const struct host *h = t->host; h <= t->host + t->scenario->nodes; h++) {
+        if (!h->running) {
+            continue;
+        }
         struct store_record copy = record_of(h, hash);
 
         if (view_holds(atomic_load(&h->node->view), key, hash) &&
@@ -54,8 +57,10 @@ void
 copies_assert(struct testbed *t)
 {
     for (unsigned key = ledger_key(LEVEL_ALL, GROUP_REGISTER, 0); key < LEDGER_KEYS; key++) {
-        for (unsigned i = 0; i < t->scenario->nodes; i++) {
-            key_assert(t, &t->host[i], ledger_name(key));
+        for (unsigned i = 0; i <= t->scenario->nodes; i++) {
+            if (t->host[i].running) {
+                key_assert(t, &t->host[i], ledger_name(key));
+            }
         }
     }
 }

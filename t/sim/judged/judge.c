@@ -9,6 +9,7 @@
 #define DEMOTED     SECONDS(15) /* ... and a node with a slow device has handed over */
 #define PROBED      SECONDS(3)  /* ... and a node knows that its device fails */
 #define FAILOVER    SECONDS(1)
+#define SERVED      SECONDS(3) /* for any reply, and for the failover of a zone or to a demoted node */
 #define RECLAIMED   (1100 * USEC_PER_MSEC) /* after a write, flash has made room for the next */
 #define STALL       (150 * USEC_PER_MSEC)
 #define NODE_WINDOW (SCENARIO_MEMORY / 10 * 4) /* bytes; doc/sizing.md */
@@ -46,7 +47,21 @@ hits_two_nodes(enum failure f)
 static bool
 hands_keys_over(enum failure f)
 {
-    return f == FAILURE_RESTART || f == FAILURE_DEVICE_DRAIN || f == FAILURE_DEVICE_PAUSES;
+    return f == FAILURE_RESTART || f == FAILURE_DEVICE_DRAIN || f == FAILURE_DEVICE_PAUSES ||
+           f == FAILURE_DRAIN || f == FAILURE_JOIN;
+}
+
+static bool
+starts_early(enum failure f)
+{
+    return f == FAILURE_EARLY;
+}
+
+/* True if a write at level one may be missing on the node that answers later. */
+static bool
+undoes_level_one(enum failure f)
+{
+    return ends_a_process(f) || starts_early(f);
 }
 
 /* Returns such an episode that was not healed at some time between the two, or NULL. */
@@ -82,6 +97,7 @@ must_show(const struct judge *j, const struct call *earlier, const struct call *
 {
     enum level level = ledger_level(c->key);
     const struct episode *split = episode_of(j, scenario_splits, c), *end;
+    const struct episode *early = episode_of(j, starts_early, c);
 
     if (earlier->outcome != OUTCOME_OK || !precedes(earlier, c)) {
         return false;
@@ -90,6 +106,9 @@ must_show(const struct judge *j, const struct call *earlier, const struct call *
         return true;
     }
     if (split != NULL && earlier->ended > split->began - (level == LEVEL_ONE ? UNSENT : 0)) {
+        return false;
+    }
+    if (level == LEVEL_ONE && early != NULL && earlier->ended > early->began) {
         return false;
     }
     end = episode_find(j, ends_a_process, earlier->began, earlier->ended + UNSENT);
@@ -149,7 +168,7 @@ flush_was_refused(const struct judge *j, const struct call *f)
     const struct episode *e = episode_of(j, scenario_splits, f);
 
     return f->outcome == OUTCOME_ERROR && e != NULL && e->failure != FAILURE_FREEZE &&
-           f->door == e->victim && f->began > e->began + NOTICED && f->ended < e->ended;
+           scenario_hits(e, f->door) && f->began > e->began + NOTICED && f->ended < e->ended;
 }
 
 /* Returns the next flush before `after` that covers the key; with NULL, the last one. */
@@ -206,7 +225,7 @@ bumps_judge(const struct judge *j, const struct call *write, const struct call *
     bool is_exact = ledger_level(c->key) == LEVEL_QUORUM ||
                     (episode_find(j, scenario_splits, write->began, c->ended) == NULL &&
                      (ledger_level(c->key) == LEVEL_ALL ||
-                      episode_find(j, ends_a_process, write->began, c->ended) == NULL));
+                      episode_find(j, undoes_level_one, write->began, c->ended) == NULL));
     int least = 0, most = 0;
 
     for (const struct call *b = c; b != NULL; b = call_before(j, b)) {
@@ -353,10 +372,12 @@ node_has_returned(const struct judge *j, const struct call *earlier, const struc
     return false;
 }
 
+/* True if the key has a reserve, or needs none because the cluster has room for all keys. */
 static bool
 is_reserved(const struct judge *j, const struct call *write)
 {
-    return ledger_is_reserved(write->key) && write->began >= j->reserved_at;
+    return !j->scenario->is_full ||
+           (ledger_is_reserved(write->key) && write->began >= j->reserved_at);
 }
 
 /* A set, touch, incr or append starts the time again for which an item stays. At level one, a
@@ -414,6 +435,9 @@ may_be_out_of_reach(const struct judge *j, const struct call *write, const struc
     if (ledger_level(c->key) == LEVEL_QUORUM) {
         return false;
     }
+    if (episode_of(j, scenario_stops_all, c) != NULL) {
+        return true; /* all its replicas may be down */
+    }
     /* A reserved key has its copies, however rarely it is read. */
     usec_t until = is_reserved(j, write) ? write->ended + UNSENT : c->ended;
 
@@ -459,6 +483,10 @@ may_fail(const struct judge *j, const struct call *c)
     if (e == NULL) {
         return false;
     }
+    if (scenario_stops_all(e->failure) ||
+        (e->kind >= FAILURE_DEMOTED && c->began < e->began + SERVED)) {
+        return true;
+    }
     /* These clusters have peer_error=error. */
     if (may_be_unreadable(j, c) || (scenario_is_of_device(e->failure) && c->verb == VERB_BUMP &&
                                     ledger_group(c->key) != GROUP_COUNTER)) {
@@ -473,11 +501,15 @@ may_fail(const struct judge *j, const struct call *c)
         return true;
     }
     if ((e->failure == FAILURE_SPLIT || e->failure == FAILURE_REJECT) &&
-        (c->began < e->began + NOTICED || c->ended > e->ended || c->verb >= VERB_PREFIX)) {
+        (c->began < e->began + (e->kind >= FAILURE_ZONE ? SERVED : NOTICED) ||
+         c->ended > e->ended || c->verb >= VERB_PREFIX)) {
         return true;
     }
-    return c->door == e->victim || e->failure == FAILURE_LOST_REPLIES ||
-           (is_quorum && e->replicas == 2);
+    if (e->failure == FAILURE_JOIN || e->failure == FAILURE_LONE_JOIN) {
+        return false;
+    }
+    return scenario_hits(e, c->door) || e->failure == FAILURE_LOST_REPLIES ||
+           (is_quorum && e->replicas == 2 && e->failure != FAILURE_DRAIN);
 }
 
 static const char *
@@ -521,7 +553,7 @@ door_has_failed(const struct judge *j, const struct call *c)
         unsigned next = (e->victim + 1) % j->scenario->nodes;
 
         if (e->began <= c->ended && e->healed >= c->began &&
-            c->door == (e->failure == FAILURE_DEVICE_PAUSES ? next : e->victim)) {
+            (e->failure == FAILURE_DEVICE_PAUSES ? c->door == next : scenario_hits(e, c->door))) {
             return true;
         }
     }
@@ -541,6 +573,10 @@ judge_call(struct judge *j, const struct call *c)
     }
     if (c->outcome == OUTCOME_ERROR) {
         return may_fail(j, c) ? NULL : "a command has failed";
+    }
+    if (c->verb < VERB_PREFIX && !c->is_audit && c->ended - c->began - c->lag > SERVED &&
+        !may_fail(j, c)) {
+        return "a command has waited for more than 3 s";
     }
     if (c->verb == VERB_SET || c->verb >= VERB_PREFIX) {
         return NULL;

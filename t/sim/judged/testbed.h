@@ -1,24 +1,28 @@
 /*
  * testbed.h - runs the machines of a scenario, and makes them fail.
  *
- * All nodes have flash, compression, pools and keys at all three levels. The gateway has a machine
- * of its own, which stays with the majority.
+ * All nodes have pools and keys at all three levels. Those of a full cluster have flash and
+ * compression too. The gateway has a machine of its own, which stays with the majority.
  */
 #pragma once
 #include "../cluster/sim_host.h"
 #include "scenario.h"
 
+#define TESTBED_OPTIONS_MAX 16u
+
 struct testbed {
     struct sim_clock world;
     struct sim_network paths;
     const struct scenario *scenario;
-    struct host host[SCENARIO_NODES_MAX];
+    struct host host[SCENARIO_MACHINES_MAX];
     struct host gateway;
-    const char *options[16];
+    const char *options[TESTBED_OPTIONS_MAX]; /* of the gateway; a node adds its zone */
+    const char *node_options[SCENARIO_MACHINES_MAX][1 + TESTBED_OPTIONS_MAX];
+    char resync_rate[32];
     unsigned replicas, placement, rules; /* what the nodes ask for; indices of testbed.c */
 };
 
-/* Starts all processes. Stores s; it must outlive t. */
+/* Starts all processes but the spare. Stores s; it must outlive t. */
 void testbed_start(struct testbed *t, const struct scenario *s, uint64_t seed);
 /* Lets so much time pass. */
 void testbed_run(struct testbed *t, usec_t time);
@@ -29,5 +33,12 @@ void testbed_change(struct testbed *t, unsigned changes, uint64_t random);
 void testbed_assert_settings(struct testbed *t);
 
 void testbed_fail(struct testbed *t, const struct episode *e);
-/* Ends the failure, and starts the process again if it has ended. */
+/* Ends the failure, and starts the processes that have ended or their replacement. */
 void testbed_mend(struct testbed *t, const struct episode *e);
+
+/* Begins a planned stop. */
+void testbed_stop(struct testbed *t, unsigned machine);
+/* Lets time pass until all stops and drains have ended. */
+void testbed_await_exits(struct testbed *t);
+/* Returns how long a node may take to copy all its keys. */
+usec_t testbed_copy_time(const struct testbed *t);

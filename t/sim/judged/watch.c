@@ -10,7 +10,7 @@
 
 static struct timer timer;
 static struct slice watched;
-static char shown[SCENARIO_NODES_MAX][TEXT];
+static char shown[SCENARIO_MACHINES_MAX][TEXT];
 
 static void
 record_describe(void *text, const struct store_record *r, uint8_t class_id)
@@ -35,7 +35,7 @@ watch_on_timer(void *arg)
 {
     struct testbed *t = arg;
 
-    for (unsigned i = 0; i < t->scenario->nodes; i++) {
+    for (unsigned i = 0; i <= t->scenario->nodes; i++) {
         const struct host *h = &t->host[i];
         const struct view *v = h->running ? atomic_load(&h->node->view) : NULL;
         char text[TEXT] = " down";

@@ -10,6 +10,7 @@
 #define LONG_BYTES   50000u
 #define BACKLOG_MAX  (128u << 10) /* unsent bytes of a filler */
 #define VERB_CHOICES 10u
+#define ROOMY_PERCENT 33u /* of the memory, for the bytes of pages; with the rest it is half full */
 
 static const struct {
     uint32_t size;
@@ -39,6 +40,57 @@ static usec_t
 now_of(const struct workload *w)
 {
     return w->testbed->world.now;
+}
+
+static const struct host *
+door_host(const struct workload *w, unsigned door)
+{
+    return door < w->doors - 1 ? &w->testbed->host[door] : &w->testbed->gateway;
+}
+
+static bool
+door_runs(const struct workload *w, unsigned door)
+{
+    return door_host(w, door)->running && !scenario_is_witness(w->testbed->scenario, door);
+}
+
+/* The gateway is always open. */
+static unsigned
+door_pick(struct workload *w)
+{
+    unsigned door;
+
+    do {
+        door = pick(w, w->doors);
+    } while (!w->is_open[door]);
+    return door;
+}
+
+static struct caller *
+client_pick(struct workload *w, unsigned door)
+{
+    return &w->client[door + pick(w, WORKLOAD_CLIENTS) * w->doors];
+}
+
+static void
+doors_update(struct workload *w)
+{
+    for (unsigned door = 0; door < w->doors; door++) {
+        const struct host *h = door_host(w, door);
+
+        if (h->runs != w->runs[door] || (w->is_open[door] && !h->running)) {
+            for (unsigned i = 0; i < WORKLOAD_CLIENTS; i++) {
+                caller_hang_up(&w->client[door + i * w->doors]);
+            }
+            caller_hang_up(&w->filler[door]);
+            caller_hang_up(&w->admin[door]);
+        }
+        w->runs[door] = h->runs;
+        w->is_open[door] = door == w->doors - 1 ||
+                           (door_runs(w, door) && h->is_up &&
+                            (door != w->testbed->scenario->nodes || w->is_open[door] ||
+                             w->in_sync_at[door] != 0));
+    }
 }
 
 static void
@@ -118,8 +170,7 @@ static void
 near_act(struct workload *w)
 {
     unsigned key = pick(w, LEDGER_KEYS), gateway = w->doors - 1, choice = pick(w, 8);
-    unsigned door = choice == 0 ? pick(w, gateway) : gateway;
-    struct caller *by = &w->client[door + pick(w, WORKLOAD_CLIENTS) * w->doors];
+    struct caller *by = client_pick(w, choice == 0 ? door_pick(w) : gateway);
 
     while (!ledger_is_near(key)) {
         key = pick(w, LEDGER_KEYS);
@@ -138,7 +189,8 @@ filler_write(struct workload *w, struct caller *by, uint32_t size, unsigned ttl)
 {
     char key[16];
 
-    snprintf(key, sizeof key, "f%u", w->fillers++);
+    snprintf(key, sizeof key, "%sf%u", ttl == 0 && w->testbed->scenario->has_safe_pages ? "a:" : "",
+             w->fillers++);
     caller_fill(by, key, size, ttl);
 }
 
@@ -159,7 +211,9 @@ workload_on_tick(void *arg)
         [WORKLOAD_RESTS] = 0, [WORKLOAD_IDLES] = 1, [WORKLOAD_RUNS] = 2, [WORKLOAD_HURRIES] = 16
     };
     struct workload *w = arg;
-    struct caller *filler = &w->filler[pick(w, w->doors)];
+
+    doors_update(w);
+    struct caller *filler = &w->filler[door_pick(w)];
 
     timer_set(&w->testbed->world, &w->tick, now_of(w) + TICK);
     if (++w->ticks % STATUS_TICKS == 0) {
@@ -168,7 +222,7 @@ workload_on_tick(void *arg)
         patience_check(w, &w->auditor, 1);
         patience_check(w, &w->flusher, 1);
         for (unsigned i = 0; i < w->doors; i++) {
-            if (w->admin[i].count == 0) {
+            if (w->admin[i].count == 0 && door_runs(w, i)) {
                 caller_send(&w->admin[i], (struct call){ .verb = VERB_STATUS });
             }
         }
@@ -177,7 +231,7 @@ workload_on_tick(void *arg)
         return;
     }
     for (unsigned i = 0; i < calls[w->pace]; i++) {
-        struct caller *by = &w->client[pick(w, w->doors * WORKLOAD_CLIENTS)];
+        struct caller *by = client_pick(w, door_pick(w));
 
         if (by->count == 0) {
             client_act(w, by);
@@ -190,7 +244,7 @@ workload_on_tick(void *arg)
         for (unsigned i = 0; i < 4 * calls[w->pace]; i++) {
             filler_write(w, filler, 10, 1);
         }
-        if (pick(w, 8) == 0) {
+        if (pick(w, 8) == 0 && w->testbed->scenario->is_full) {
             filler_write(w, filler, PAGE_BYTES, 0);
         }
     }
@@ -199,11 +253,11 @@ workload_on_tick(void *arg)
 void
 workload_init(struct workload *w, struct testbed *t)
 {
-    *w = (struct workload){ .testbed = t, .doors = t->scenario->nodes + 1 };
+    *w = (struct workload){ .testbed = t, .doors = t->scenario->machines + 1 };
     w->judge = (struct judge){ .ledger = &w->ledger,
                                .scenario = t->scenario,
                                .flashed_at = &t->world.flashed_at };
-    w->config = (struct caller_config){ &t->paths, &w->ledger, t->scenario->nodes, call_on_end, w };
+    w->config = (struct caller_config){ &t->paths, &w->ledger, w->doors - 1, call_on_end, w };
     rng_init(&w->rng, t->world.seed ^ UINT64_C(0x6c6f6164));
     for (unsigned i = 0; i < w->doors * WORKLOAD_CLIENTS; i++) {
         caller_init(&w->client[i], &w->config, i % w->doors);
@@ -222,16 +276,20 @@ workload_init(struct workload *w, struct testbed *t)
 void
 workload_fill(struct workload *w)
 {
-    const unsigned steps = 64, pages = 3 * (SCENARIO_MEMORY + SCENARIO_FLASH) / PAGE_BYTES;
+    const struct scenario *s = w->testbed->scenario;
+    unsigned shares = s->layout == LAYOUT_FLAT ? 3 : s->nodes;
+    unsigned bytes = s->is_full ? shares * (SCENARIO_MEMORY + SCENARIO_FLASH)
+                                : SCENARIO_ROOMY_MEMORY / 100 * ROOMY_PERCENT * s->nodes / s->replicas;
+    const unsigned steps = 64, pages = bytes / PAGE_BYTES;
 
     for (unsigned step = 0; step < steps; step++) {
-        for (unsigned i = 0; i < pages / steps; i++) {
-            filler_write(w, &w->filler[pick(w, w->doors)], PAGE_BYTES, 0);
+        for (unsigned i = pages * step / steps; i < pages * (step + 1) / steps; i++) {
+            filler_write(w, &w->filler[door_pick(w)], PAGE_BYTES, 0);
         }
         for (unsigned key = 0; key < LEDGER_KEYS; key++) {
             bool is_large = ledger_group(key) >= GROUP_LIST;
             unsigned due = is_large ? 2 * (key % LEDGER_GROUP_KEYS) : steps - 1 - key % 4;
-            struct caller *by = &w->client[pick(w, w->doors * WORKLOAD_CLIENTS)];
+            struct caller *by = client_pick(w, door_pick(w));
 
             if (step == due || (step > due && pick(w, 8) == 0)) {
                 key_call(w, by, key, step == due ? VERB_SET : VERB_GET);
@@ -280,10 +338,10 @@ workload_await_sync(struct workload *w)
     usec_t began = now_of(w);
 
     for (unsigned i = 0; i < w->doors; i++) {
-        if (w->in_sync_at[i] > began) {
+        if (w->in_sync_at[i] > began || !door_runs(w, i)) {
             continue;
         }
-        if (now_of(w) - began > SYNC_MAX) {
+        if (now_of(w) - began > SYNC_MAX + 2 * testbed_copy_time(w->testbed)) {
             scenario_print(w->testbed->scenario);
             sim_fail(&w->testbed->world, "the cluster does not get in sync: door %u", i);
         }
@@ -297,6 +355,16 @@ workload_flush(struct workload *w, unsigned door)
 {
     w->flusher.door = door;
     caller_send(&w->flusher, (struct call){ .verb = VERB_FLUSH });
+}
+
+void
+workload_clear_stranger(struct workload *w, unsigned door)
+{
+    if (!door_host(w, door)->is_up) {
+        return;
+    }
+    caller_tell(&w->filler[door], pick(w, 4) > 0 ? "flush_all noreply" : "flush_all 1 noreply");
+    filler_write(w, &w->filler[door], PAGE_BYTES, 0);
 }
 
 void

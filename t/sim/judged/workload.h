@@ -4,6 +4,8 @@
  * Clients of every node and of the gateway use the keys of the ledger. Others write pages that keep
  * memory and flash full, and keys that expire at once. The operator asks the nodes for their
  * status. Each reply goes to the judge, and a broken promise ends the process.
+ *
+ * Clients avoid a node whose process has ended, and a new node until it has said "in sync".
  */
 #pragma once
 #include "base/rng.h"
@@ -11,7 +13,7 @@
 #include "judge.h"
 #include "testbed.h"
 
-#define WORKLOAD_DOORS_MAX (SCENARIO_NODES_MAX + 1)
+#define WORKLOAD_DOORS_MAX (SCENARIO_MACHINES_MAX + 1)
 #define WORKLOAD_CLIENTS   3u /* at each door */
 
 struct workload {
@@ -27,6 +29,8 @@ struct workload {
     usec_t free_at[LEDGER_KEYS];           /* when the next call on that key may begin */
     usec_t touched_at[LEDGER_KEYS];        /* likewise for a touch */
     usec_t in_sync_at[WORKLOAD_DOORS_MAX]; /* when the last status that said so was asked for */
+    bool is_open[WORKLOAD_DOORS_MAX];      /* clients use it */
+    unsigned runs[WORKLOAD_DOORS_MAX];     /* of the process that its clients know */
     unsigned fillers, ticks;
     enum { WORKLOAD_RESTS, WORKLOAD_IDLES, WORKLOAD_RUNS, WORKLOAD_HURRIES } pace;
     struct timer tick;
@@ -36,7 +40,7 @@ struct workload {
 void workload_init(struct workload *w, struct testbed *t);
 
 /* These let time pass until they are done. */
-/* Fills memory and flash of all nodes, and writes the keys of the ledger meanwhile. */
+/* Fills memory and flash, or half of the memory, and writes the keys of the ledger meanwhile. */
 void workload_fill(struct workload *w);
 /* Waits for the replies to all calls on keys. */
 void workload_rest(struct workload *w);
@@ -47,5 +51,7 @@ void workload_await_sync(struct workload *w);
 
 /* These return at once. */
 void workload_flush(struct workload *w, unsigned door);
+/* Empties a node that has not met the cluster yet, by all commands that do that. */
+void workload_clear_stranger(struct workload *w, unsigned door);
 /* Lets the gateway's clients send a bump each, and then writes so many keys through that node. */
 void workload_burst(struct workload *w, unsigned door, unsigned writes);
