@@ -147,6 +147,7 @@ stops_play(struct workload *w, struct episode *e)
     testbed_await_exits(t);
     if (e->failure == FAILURE_EARLY) {
         testbed_run(t, SECONDS(1));
+        e->alone = now_of(w);
         host_start(&t->host[rng_below(&w->rng, 2) == 0 ? e->victim : order[count / 2]]);
         testbed_run(t, e->span);
         workload_audit(w, LEVEL_ALL, true);

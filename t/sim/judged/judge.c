@@ -108,7 +108,7 @@ must_show(const struct judge *j, const struct call *earlier, const struct call *
     if (split != NULL && earlier->ended > split->began - (level == LEVEL_ONE ? UNSENT : 0)) {
         return false;
     }
-    if (level == LEVEL_ONE && early != NULL && earlier->ended > early->began) {
+    if (early != NULL && earlier->ended > (level == LEVEL_ONE ? early->began : early->alone)) {
         return false;
     }
     end = episode_find(j, ends_a_process, earlier->began, earlier->ended + UNSENT);
@@ -219,6 +219,15 @@ must_be_flushed(const struct judge *j, const struct call *write, const struct ca
 
 /* -- a reply with a value ---------------------------------------------------------------------- */
 
+/* True if a node that has started early may have executed the call without the others. */
+static bool
+is_one_sided(const struct judge *j, const struct call *c)
+{
+    const struct episode *early = episode_of(j, starts_early, c);
+
+    return early != NULL && c->ended > early->alone && ledger_level(c->key) != LEVEL_QUORUM;
+}
+
 static const char *
 bumps_judge(const struct judge *j, const struct call *write, const struct call *c)
 {
@@ -230,7 +239,7 @@ bumps_judge(const struct judge *j, const struct call *write, const struct call *
 
     for (const struct call *b = c; b != NULL; b = call_before(j, b)) {
         if (b->verb == VERB_BUMP) {
-            least += b > write && b->outcome == OUTCOME_OK && precedes(b, c);
+            least += b > write && b->outcome == OUTCOME_OK && precedes(b, c) && !is_one_sided(j, b);
             most += b > write ? may_have_run(b) : ledger_is_open(b);
         }
     }
@@ -437,6 +446,11 @@ may_be_out_of_reach(const struct judge *j, const struct call *write, const struc
     }
     if (episode_of(j, scenario_stops_all, c) != NULL) {
         return true; /* all its replicas may be down */
+    }
+    const struct episode *last = episode_of(j, is_any, c);
+
+    if (last != NULL && last->kind == FAILURE_DEMOTED && c->began < last->began + SERVED) {
+        return true;
     }
     /* A reserved key has its copies, however rarely it is read. */
     usec_t until = is_reserved(j, write) ? write->ended + UNSENT : c->ended;

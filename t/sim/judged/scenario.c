@@ -157,6 +157,7 @@ episode_draw(const struct scenario *s, struct rng *r, enum failure kind)
                          .is_audited = pick(r, 3) == 0,
                          .began = INT64_MAX,
                          .ended = INT64_MAX,
+                         .alone = INT64_MAX,
                          .healed = INT64_MAX };
 
     victims_draw(s, r, &e);
