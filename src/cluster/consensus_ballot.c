@@ -6,10 +6,12 @@
  * other proposer time to finish, and twice as long each time.
  */
 #include "cluster/consensus_impl.h"
+#include <string.h>
 
 #define YIELD_MIN       (400 * USEC_PER_MSEC)
 #define YIELD_DOUBLINGS 3u
 #define GATHER_TIME     (100 * USEC_PER_MSEC) /* less than a request lasts */
+#define LEASE_MARGIN    (VOTER_LEASE_OVER / 2)
 
 int
 consensus_rank(const struct consensus *c)
@@ -89,6 +91,27 @@ consensus_ballot_answer(struct consensus *c, usec_t now)
     return INT64_MAX;
 }
 
+/*
+ * Returns until when the voters stay the same, or 0. They do so around the end of a dead voter's
+ * lease, which is when a silent one is failed over. Other voters would not know that the lease has
+ * ended, so its quorum keys would wait for the time of a second one.
+ */
+static usec_t
+voters_stay_until(const struct consensus *c, usec_t now)
+{
+    const struct voter *v = &c->voter;
+
+    for (size_t i = 0; i < v->members.count; i++) {
+        usec_t end = v->peer[i].lease_until;
+
+        if (v->members.at[i].state == PLAN_ABSENT && end != 0 && now > end - LEASE_MARGIN &&
+            now < end + LEASE_MARGIN && ring_plan_is_voter(&c->status.ring, &v->members.at[i])) {
+            return end + LEASE_MARGIN;
+        }
+    }
+    return 0;
+}
+
 /* True if the next ring would differ, or a decision may be open. */
 static bool
 ballot_is_due(struct consensus *c, usec_t now)
@@ -106,7 +129,7 @@ ballot_is_due(struct consensus *c, usec_t now)
 
         c->checks_voters = !ring_plan_has_same_voters(&next, r);
     }
-    return c->checks_voters;
+    return c->checks_voters && voters_stay_until(c, now) == 0;
 }
 
 static bool
@@ -152,7 +175,8 @@ consensus_ballot_step(struct consensus *c, usec_t now)
     /* Members that miss an epoch must fetch the ring, and their quorum keys wait. */
     if (c->news_left > 0 || !ballot_is_due(c, now)) {
         b->due_at = 0;
-        return INT64_MAX;
+        at = c->checks_voters ? voters_stay_until(c, now) : 0;
+        return at != 0 ? at : INT64_MAX;
     }
     b->due_at = b->due_at != 0 ? b->due_at : now;
     at = b->yield_until > b->due_at && rival_is_live(c) ? b->yield_until : b->due_at;
@@ -167,7 +191,7 @@ consensus_ballot_step(struct consensus *c, usec_t now)
 /* Makes the requests the ballot's value. Returns false if nothing would change, or if out of
  * memory. */
 static bool
-ballot_plan(struct consensus *c)
+ballot_plan(struct consensus *c, usec_t now)
 {
     const struct vote_ring *r = &c->status.ring;
     struct ring_entries *next = ring_entries_copy(c->entries, &c->requests);
@@ -179,6 +203,10 @@ ballot_plan(struct consensus *c)
     b->changes = c->requests;
     b->value = ring_plan_next(r, c->voter.members, next);
     b->value.rank = b->value.rank > c->rank_min ? b->value.rank : c->rank_min;
+    if (voters_stay_until(c, now) != 0) {
+        b->value.voter_count = r->voter_count;
+        memcpy(b->value.voter, r->voter, sizeof r->voter);
+    }
     ring_entries_free(next);
     if (b->value.digest == r->digest) {
         c->requests.count = 0; /* they are invalid, or older than the entries */
@@ -206,7 +234,7 @@ on_promise(struct consensus *c, int voter, const struct vote_message *m, usec_t 
         (b->promises >> consensus_self_index(c) & 1) == 0) {
         return;
     }
-    if (b->accepted != 0 || ballot_plan(c)) {
+    if (b->accepted != 0 || ballot_plan(c, now)) {
         b->state = BALLOT_ACCEPTING;
         b->tries = 0;
         ballot_send(c, now);

@@ -205,7 +205,8 @@ trial_run(struct trial *t, unsigned nodes, uint64_t seed, bool at_quorum)
 void
 failover_times_check(uint64_t first_seed, uint64_t seeds, bool runs_all, bool trace)
 {
-    static const unsigned sizes[] = { 2, 3, 5, 5 }; /* the last with gateways */
+    static const unsigned sizes[] = { 2, 3, 5, 5, 6 }; /* the fourth with gateways; the last has
+                                                        * a node that replaces a dead voter */
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         bool is_kill = rows[i].kind == FAULT_CRASH;
