@@ -58,6 +58,7 @@ import speed  # noqa: E402
 import start  # noqa: E402
 import three  # noqa: E402
 import tls  # noqa: E402
+import zone  # noqa: E402
 from cluster import PATIENCE  # noqa: E402
 from harness import Settings  # noqa: E402
 
@@ -120,6 +121,7 @@ COMPARISONS = {
                         seconds=0),
     "full": Comparison([full.tables], ["full"], rounds=1, seconds=0),
     "failover": Comparison([failover.tables], ["failover"], alone, rounds=4, seconds=0),
+    "zone": Comparison([zone.tables], ["zone"], alone, rounds=4, seconds=0),
     "gateway": Comparison([gateway.proxy_tables, gateway.idle_tables],
                           ["gateway", "gateway idle"], beside_proxy),
     "sharded": Comparison([gateway.sharded_tables], ["sharded"]),
