@@ -849,7 +849,7 @@ host_start(struct host *h)
     sim_trace(h->world, "node %u: starts", h->index);
     if (h->fixed > 0) {
         host_fix_view(h);
-    } else if (h->settings.cluster.join[0]) {
+    } else if (h->settings.cluster.join[0] || h->settings.cluster.cluster) {
         host_start_control(h);
     }
 }

@@ -166,7 +166,7 @@ caller_on_look(void *arg)
             caller_hang_up(c);
             return;
         }
-        c->in.len += (size_t)n;
+        c->in.len += c->is_deaf ? 0 : (size_t)n;
         replies_take(c);
     }
 }
@@ -273,6 +273,7 @@ caller_fill(struct caller *c, const char *key, uint32_t size, unsigned ttl)
 void
 caller_tell(struct caller *c, const char *line)
 {
+    c->is_deaf = true;
     sim_need(buf_printf(&c->out, "%s\r\n", line));
     caller_wake(c);
 }

@@ -30,6 +30,7 @@ struct caller {
     uint32_t call[CALLER_DEPTH]; /* that wait for their replies, oldest first */
     unsigned first, count;
     bool is_in_sync; /* by the reply to the current VERB_STATUS */
+    bool is_deaf;    /* after caller_tell() */
     struct timer look;
 };
 
@@ -41,7 +42,7 @@ void caller_hang_up(struct caller *c);
 void caller_send(struct caller *c, struct call call);
 /* Sets a key that the ledger does not know, without a reply. Half of its value compresses. */
 void caller_fill(struct caller *c, const char *key, uint32_t size, unsigned ttl);
-/* Sends a command that the ledger does not know. It must get no reply. */
+/* Sends commands that the ledger does not know. The caller ignores all replies from then on. */
 void caller_tell(struct caller *c, const char *line);
 /* Returns since when the oldest call has been waiting; INT64_MAX: there is none. */
 usec_t caller_waits_since(const struct caller *c);

@@ -109,7 +109,7 @@ lone_join_play(struct workload *w, struct episode *e)
 {
     failure_begin(w, e);
     clients_run(w, e->span);
-    workload_clear_stranger(w, e->victim);
+    workload_clear_stranger(w);
     clients_run(w, (usec_t)rng_below(&w->rng, SECONDS(2)) + STEP);
 }
 

@@ -163,6 +163,7 @@ episode_draw(const struct scenario *s, struct rng *r, enum failure kind)
     victims_draw(s, r, &e);
     e.is_final = kind == FAILURE_REPLACE || (kind == FAILURE_DRAIN && s->nodes > 3);
     e.forgets = kind == FAILURE_REPLACE && pick(r, 2) == 0;
+    e.is_unseeded = kind == FAILURE_LONE_JOIN && pick(r, 2) == 0;
     if (kind >= FAILURE_ZONE && s->has_short_timers && pick(r, 4) == 0) {
         e.span += (usec_t)failures[FAILURE_ABSENCE].least_ms * USEC_PER_MSEC;
     }
@@ -229,7 +230,7 @@ episode_print(const struct episode *e)
     fprintf(stderr, "  %s%s%s of node %u%s%s%s", e->kind != e->failure ? scenario_word(e->kind) : "",
             e->kind != e->failure ? ": " : "", scenario_word(e->failure), e->victim,
             e->is_audited ? ", audited" : "", e->flushes ? ", with flush_all" : "",
-            e->forgets ? ", with forget" : "");
+            e->forgets ? ", with forget" : e->is_unseeded ? ", without seeds" : "");
     if (e->pace != 0) {
         fprintf(stderr, ", one by one with pauses of %.3f s", (double)e->pace / 1e6);
     }

@@ -33,7 +33,7 @@ enum failure {
     FAILURE_STALLS,        /* it hardly runs, until it is demoted */
     FAILURE_DRAIN,
     FAILURE_JOIN,      /* a new node starts on the spare machine */
-    FAILURE_LONE_JOIN, /* ... behind a cut, where a client flushes it */
+    FAILURE_LONE_JOIN, /* ... and a client flushes it before it meets the cluster */
     FAILURE_STOP_ALL,  /* all nodes stop, and start together */
     FAILURE_EARLY,     /* the same, but one node starts long before the others */
     /* Only kinds of episodes: each of these consists of one of the first five failures. */
@@ -64,6 +64,7 @@ struct episode {
     bool flushes;     /* a client sends flush_all meanwhile */
     bool is_final;    /* the victim does not return */
     bool forgets;     /* the operator sends forget for it */
+    bool is_unseeded; /* the new node has no seeds, until the operator sends join */
     usec_t pace;      /* from the exit of one node to the stop of the next; 0: all stop together */
     unsigned changes; /* before the failure, */
     usec_t lead;      /* ... by this time; 0: the failure waits until all are in sync again */

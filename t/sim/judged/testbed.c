@@ -77,7 +77,7 @@ options_choose(struct testbed *t)
     for (unsigned i = 0; i < 3; i++) {
         *o++ = rules[t->rules][i];
     }
-    *o++ = "join=unused.invalid"; /* seeds are given as addresses */
+    *o++ = "join=unused.invalid"; /* seeds are given as addresses; at SHARED_OPTIONS */
     *o++ = t->scenario->is_full ? "memory_limit=3m" : "memory_limit=8m";
     *o++ = "peer_error=error";
     if (t->scenario->is_full) {
@@ -283,6 +283,10 @@ testbed_fail(struct testbed *t, const struct episode *e)
 {
     sim_trace(&t->world, "failure: %s of node %u", scenario_word(e->failure), e->victim);
     paths_set(t, e, true);
+    if (e->is_unseeded) {
+        t->node_options[e->victim][1 + SHARED_OPTIONS] = "cluster=yes";
+        t->host[e->victim].seeds = 0;
+    }
     for (unsigned i = 0; i < t->scenario->machines; i++) {
         if (scenario_hits(e, i)) {
             host_fail(t, &t->host[i], e->failure);
@@ -343,6 +347,14 @@ testbed_mend(struct testbed *t, const struct episode *e)
     testbed_await_exits(t);
     sim_trace(&t->world, "failure: ends");
     paths_set(t, e, false);
+    if (e->is_unseeded) {
+        struct host *h = &t->host[e->victim];
+        struct membership_out out = { 0 };
+        struct addr seed = site_addr(0);
+
+        membership_seeds_add(h->control, &seed, 1, host_now(h), &out);
+        host_obey(h, &out);
+    }
     if (e->kind == FAILURE_REPLACE) {
         victim_replace(t, e);
     }

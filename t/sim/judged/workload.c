@@ -268,6 +268,7 @@ workload_init(struct workload *w, struct testbed *t)
     }
     caller_init(&w->auditor, &w->config, w->doors - 1);
     caller_init(&w->flusher, &w->config, 0);
+    caller_init(&w->stranger, &w->config, t->scenario->nodes);
     timer_init(&w->tick, workload_on_tick, w);
     timer_set(&t->world, &w->tick, now_of(w) + TICK);
 }
@@ -358,13 +359,19 @@ workload_flush(struct workload *w, unsigned door)
 }
 
 void
-workload_clear_stranger(struct workload *w, unsigned door)
+workload_clear_stranger(struct workload *w)
 {
-    if (!door_host(w, door)->is_up) {
-        return;
+    static const char *const removals[] = { "flush_all", "flush_all", "flush_all 1",
+                                            "delete_prefix a:\r\ndelete_prefix q:" };
+    char line[64];
+
+    for (unsigned key = pick(w, 8); key < LEDGER_KEYS; key += 8) {
+        snprintf(line, sizeof line, "set %s 0 0 1\r\n1\r\ndelete %s", ledger_name(key),
+                 ledger_name(key));
+        caller_tell(&w->stranger, line);
     }
-    caller_tell(&w->filler[door], pick(w, 4) > 0 ? "flush_all noreply" : "flush_all 1 noreply");
-    filler_write(w, &w->filler[door], PAGE_BYTES, 0);
+    caller_tell(&w->stranger, removals[pick(w, sizeof removals / sizeof *removals)]);
+    caller_tell(&w->stranger, "set stranger 0 0 1\r\n1");
 }
 
 void

@@ -25,7 +25,7 @@ struct workload {
     unsigned doors;
     struct caller client[WORKLOAD_DOORS_MAX * WORKLOAD_CLIENTS];
     struct caller filler[WORKLOAD_DOORS_MAX], admin[WORKLOAD_DOORS_MAX];
-    struct caller auditor, flusher;
+    struct caller auditor, flusher, stranger;
     usec_t free_at[LEDGER_KEYS];           /* when the next call on that key may begin */
     usec_t touched_at[LEDGER_KEYS];        /* likewise for a touch */
     usec_t in_sync_at[WORKLOAD_DOORS_MAX]; /* when the last status that said so was asked for */
@@ -51,7 +51,7 @@ void workload_await_sync(struct workload *w);
 
 /* These return at once. */
 void workload_flush(struct workload *w, unsigned door);
-/* Empties a node that has not met the cluster yet, by all commands that do that. */
-void workload_clear_stranger(struct workload *w, unsigned door);
+/* Removes keys of the ledger on a new node that has not met the cluster, in one of several ways. */
+void workload_clear_stranger(struct workload *w);
 /* Lets the gateway's clients send a bump each, and then writes so many keys through that node. */
 void workload_burst(struct workload *w, unsigned door, unsigned writes);
