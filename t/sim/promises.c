@@ -4,7 +4,7 @@
  * Unlike nodes.c it has no probe in the nodes: judged/judge.h sees only the replies that clients
  * get, and the failures of the scenario.
  *
- * usage: promises [--seed N] [--seeds N] [--only FAILURE] [--changes] [--copies] [--trace]
+ * usage: promises [--seed N] [--seeds N] [--only EPISODE] [--changes] [--copies] [--trace]
  *                 [--watch KEY]
  *
  * Without arguments it runs each failure once, and with LONG_RUN (effort.h) 60 more seeds and

@@ -286,6 +286,7 @@ testbed_fail(struct testbed *t, const struct episode *e)
     if (e->is_unseeded) {
         t->node_options[e->victim][1 + SHARED_OPTIONS] = "cluster=yes";
         t->host[e->victim].seeds = 0;
+        t->spare_is_alone_until = INT64_MAX;
     }
     for (unsigned i = 0; i < t->scenario->machines; i++) {
         if (scenario_hits(e, i)) {
@@ -354,6 +355,7 @@ testbed_mend(struct testbed *t, const struct episode *e)
 
         membership_seeds_add(h->control, &seed, 1, host_now(h), &out);
         host_obey(h, &out);
+        t->spare_is_alone_until = t->world.now + USEC_PER_SEC;
     }
     if (e->kind == FAILURE_REPLACE) {
         victim_replace(t, e);

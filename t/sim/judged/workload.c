@@ -89,7 +89,7 @@ doors_update(struct workload *w)
         w->is_open[door] = door == w->doors - 1 ||
                            (door_runs(w, door) && h->is_up &&
                             (door != w->testbed->scenario->nodes || w->is_open[door] ||
-                             w->in_sync_at[door] != 0));
+                             w->in_sync_at[door] > w->testbed->spare_is_alone_until));
     }
 }
 
