@@ -158,6 +158,15 @@ owners_find(struct owners *o, const struct view *v)
 }
 
 bool
+view_quorum_lacks_majority(const struct view *v)
+{
+    struct owners owners = { .none = { 0 } };
+
+    owners_find(&owners, v);
+    return view_quorum_has_any(owners.none) || view_quorum_has_any(owners.few);
+}
+
+bool
 view_quorum_follow(struct view *v, const struct view *before)
 {
     struct changes changes = { .any = { 0 } };

@@ -9,6 +9,8 @@
 
 /* Returns the group of a key. */
 unsigned view_quorum_group(const struct view *v, struct slice key, uint64_t hash);
+/* True if at most half of the owners of some group serve. A new node takes it for orphaned. */
+bool view_quorum_lacks_majority(const struct view *v);
 
 static inline bool
 view_quorum_has(const uint64_t bits[VIEW_QUORUM_WORDS], unsigned group)

@@ -391,22 +391,30 @@ given_up_step(struct membership *c, usec_t now)
     c->given_up.count = kept;
 }
 
+/* True if joining nodes take over before a replaced one leaves: no node has copied its share of a
+ * ring that lacks both. They cannot while they take quorum keys for orphaned. */
+static bool
+joins_go_first(const struct membership *c)
+{
+    return membership_others_join(c) &&
+           !(c->view->quorum.is_used && view_quorum_lacks_majority(c->view));
+}
+
 /* Removes replaced nodes once re-replication is complete. Until then only the next ring assigns
- * their keys, and a joining node could take those from the only node that stores them. Joins end
- * first: no node has copied its share of a ring that lacks both. */
+ * their keys, and a joining node could take those from the only node that stores them. */
 static void
 lost_step(struct membership *c, usec_t now)
 {
     if (c->self.phase != PHASE_UP || c->view_stale || c->self.ready != c->view->next_ring_id ||
-        !membership_others_ready(c) || membership_others_drain(c) || membership_others_join(c) ||
-        c->quorum.holds_ring || membership_quorum_keeps_dead(c)) {
+        !membership_others_ready(c) || membership_others_drain(c) || c->quorum.holds_ring ||
+        membership_quorum_keeps_dead(c)) {
         return;
     }
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
         const struct ring_entry *op = ring_entries_at(c->ops, i);
 
         if (op->kind == RING_ENTRY_MEMBER && op->state == RING_REPLACED &&
-            membership_ring_gone(c, op->node, now) != INT64_MAX) {
+            membership_ring_gone(c, op->node, now) != INT64_MAX && !joins_go_first(c)) {
             membership_ring_remove(c, op->node, 0, now);
         }
     }
