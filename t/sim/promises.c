@@ -7,8 +7,8 @@
  * usage: promises [--seed N] [--seeds N] [--only EPISODE] [--changes] [--copies] [--trace]
  *                 [--watch KEY]
  *
- * Without arguments it runs each failure once, and with LONG_RUN (effort.h) 60 more seeds and
- * the mutants. Each of several seeds runs in a process of its own, so that all failing ones are
+ * Without arguments it runs each kind of episode once, and with LONG_RUN (effort.h) 77 more seeds
+ * and the mutants. Each of several seeds runs in a process of its own, so that all failing ones are
  * listed.
  */
 #include "effort.h"
@@ -147,6 +147,41 @@ seeds_run(struct options o, struct totals *sum)
     }
 }
 
+/* Runs each kind of episode once. Those that need a certain cluster have a seed of their own. */
+static void
+kinds_run(struct totals *sum)
+{
+    static const struct {
+        enum failure kind;
+        unsigned seed;
+        bool is_long; /* only for LONG_RUN */
+        const char *why;
+    } rows[] = {
+        { FAILURE_DRAIN, 60, false, "the node does not return" },
+        { FAILURE_JOIN, 61, false, "no key may miss" },
+        { FAILURE_ABSENCE, 121, false, "the silent node is a voter, and the voters change" },
+        { FAILURE_REPLACE, 60, false, "no key may miss" },
+        { FAILURE_REPLACE, 160, true, "the dead node's zone has one other node" },
+        { FAILURE_REPLACE, 623, true, "one of a key's two replicas is dead" },
+        { FAILURE_DEMOTED, 402, false, "the demoted node has the only copies" },
+        { FAILURE_ZONE, 300, false, "the resync is slow" },
+        { FAILURE_SITE, 340, false, "the resync is slow" },
+    };
+
+    family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURE_DEVICE_DRAIN, sum);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        uint64_t failed = sum->seeds - sum->passed;
+
+        if (rows[i].is_long && !effort_is_long()) {
+            continue;
+        }
+        seeds_run((struct options){ .seed = rows[i].seed, .seeds = 1, .only = rows[i].kind }, sum);
+        if (sum->seeds - sum->passed > failed) {
+            fprintf(stderr, "promises: in that run, %s\n", rows[i].why);
+        }
+    }
+}
+
 /* Returns false unless a crash of some seed exposes the mutant. Overwrites *sum. */
 static bool
 mutant_is_found(enum mutant m, struct totals *sum)
@@ -215,13 +250,19 @@ main(int argc, char **argv)
         return 0;
     }
     if (argc == 1) {
-        family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURE_DEVICE_DRAIN, sum);
+        kinds_run(sum);
         family_run((struct options){ .seed = 100, .seeds = 4, .changes = true }, FAILURE_CRASH,
                    sum);
-        o.seeds = effort(0, 60);
-        o.asserts_copies = true;
+        for (uint64_t family = 0; family < effort(0, 11); family++) {
+            seeds_run((struct options){ .seed = family * SCENARIO_FAMILY + 1,
+                                        .seeds = 7,
+                                        .only = FAILURES,
+                                        .asserts_copies = true },
+                      sum);
+        }
+    } else {
+        seeds_run(o, sum);
     }
-    seeds_run(o, sum);
     printf("promises: %" PRIu64 " seeds, %" PRIu64 " failed; %" PRIu64 " reads, of which %" PRIu64
            " had to find their key\n",
            sum->seeds, sum->seeds - sum->passed, sum->reads, sum->exact);

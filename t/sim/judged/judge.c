@@ -447,11 +447,6 @@ may_be_out_of_reach(const struct judge *j, const struct call *write, const struc
     if (episode_of(j, scenario_stops_all, c) != NULL) {
         return true; /* all its replicas may be down */
     }
-    const struct episode *last = episode_of(j, is_any, c);
-
-    if (last != NULL && last->kind == FAILURE_DEMOTED && c->began < last->began + SERVED) {
-        return true;
-    }
     /* A reserved key has its copies, however rarely it is read. */
     usec_t until = is_reserved(j, write) ? write->ended + UNSENT : c->ended;
 

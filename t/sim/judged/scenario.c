@@ -4,8 +4,8 @@
 
 #define BURST_LARGE 90000u /* more writes than the smallest table of requests holds */
 #define LEAD_MAX    (1200 * USEC_PER_MSEC) /* most changes of settings are complete by then */
-#define OUTLASTS    (65 * USEC_PER_SEC)    /* the defaults of rereplicate_after and tombstone_life */
-#define CRAWL_KB    64u                    /* a resync of all keys takes one to three minutes */
+#define OUTLASTS    (65 * USEC_PER_SEC) /* the defaults of rereplicate_after and tombstone_life */
+#define CRAWL_KB    64u                 /* a resync of all keys takes one to three minutes */
 
 static const struct {
     const char *word;
@@ -115,7 +115,7 @@ kind_draw(const struct scenario *s, struct rng *r)
     }
     do {
         kind = (enum failure)pick(r, FAILURES);
-    } while (!kind_fits(s, kind));
+    } while (!kind_fits(s, kind) || kind == FAILURE_LONE_JOIN || scenario_stops_all(kind));
     return kind;
 }
 
@@ -150,7 +150,8 @@ victims_draw(const struct scenario *s, struct rng *r, struct episode *e)
 static struct episode
 episode_draw(const struct scenario *s, struct rng *r, enum failure kind)
 {
-    unsigned ms = failures[kind].least_ms + pick(r, failures[kind].most_ms - failures[kind].least_ms);
+    unsigned ms =
+        failures[kind].least_ms + pick(r, failures[kind].most_ms - failures[kind].least_ms);
     struct episode e = { .kind = kind,
                          .failure = failure_draw(r, kind),
                          .span = (usec_t)ms * USEC_PER_MSEC,
@@ -227,10 +228,13 @@ episode_print(const struct episode *e)
     const usec_t at[] = { e->began, e->ended, e->healed };
     static const char *const word[] = { "from", "to", "in sync at" };
 
-    fprintf(stderr, "  %s%s%s of node %u%s%s%s", e->kind != e->failure ? scenario_word(e->kind) : "",
-            e->kind != e->failure ? ": " : "", scenario_word(e->failure), e->victim,
-            e->is_audited ? ", audited" : "", e->flushes ? ", with flush_all" : "",
-            e->forgets ? ", with forget" : e->is_unseeded ? ", without seeds" : "");
+    fprintf(stderr, "  %s%s%s of node %u%s%s%s",
+            e->kind != e->failure ? scenario_word(e->kind) : "", e->kind != e->failure ? ": " : "",
+            scenario_word(e->failure), e->victim, e->is_audited ? ", audited" : "",
+            e->flushes ? ", with flush_all" : "",
+            e->forgets       ? ", with forget"
+            : e->is_unseeded ? ", without seeds"
+                             : "");
     if (e->pace != 0) {
         fprintf(stderr, ", one by one with pauses of %.3f s", (double)e->pace / 1e6);
     }

@@ -126,8 +126,9 @@ machine_place(struct testbed *t, unsigned machine, unsigned node)
 static void
 machine_init(struct testbed *t, unsigned i)
 {
-    static const char *const witness[] = { "witness=yes",     "zone=c",        "join=unused.invalid",
-                                           "memory_limit=3m", "data_dir=disk", NULL };
+    static const char *const witness[] = { "witness=yes",         "zone=c",
+                                           "join=unused.invalid", "memory_limit=3m",
+                                           "data_dir=disk",       NULL };
     const struct scenario *s = t->scenario;
     struct host *h = &t->host[i];
     bool is_witness = scenario_is_witness(s, i);

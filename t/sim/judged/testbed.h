@@ -19,7 +19,7 @@ struct testbed {
     const char *options[TESTBED_OPTIONS_MAX]; /* of the gateway; a node adds its zone */
     const char *node_options[SCENARIO_MACHINES_MAX][1 + TESTBED_OPTIONS_MAX];
     char resync_rate[32];
-    usec_t spare_is_alone_until; /* its "in sync" may be that of a cluster of one */
+    usec_t spare_is_alone_until;         /* its "in sync" may be that of a cluster of one */
     unsigned replicas, placement, rules; /* what the nodes ask for; indices of testbed.c */
 };
 
