@@ -164,7 +164,7 @@ kinds_run(struct totals *sum)
         { FAILURE_REPLACE, 160, true, "the dead node's zone has one other node" },
         { FAILURE_REPLACE, 623, true, "one of a key's two replicas is dead" },
         { FAILURE_DEMOTED, 402, false, "the demoted node has the only copies" },
-        { FAILURE_ZONE, 300, false, "the resync is slow" },
+        { FAILURE_ZONE, 342, false, "the resync is slow" },
         { FAILURE_SITE, 340, false, "the resync is slow" },
     };
 

@@ -389,6 +389,17 @@ is_reserved(const struct judge *j, const struct call *write)
            (ledger_is_reserved(write->key) && write->began >= j->reserved_at);
 }
 
+/* True if a node has returned without its flash file while a demoted one was behind. It cannot tell
+ * the values that it has lost from those that the other has missed. */
+static bool
+may_be_doubted(const struct judge *j, const struct call *write, const struct call *c)
+{
+    const struct episode *e = episode_find(j, is_any, write->began, c->ended);
+
+    return e != NULL && e->kind == FAILURE_DEMOTED && e->failure == FAILURE_POWER &&
+           e->ended <= c->ended && j->scenario->is_full && ledger_level(c->key) == LEVEL_ONE;
+}
+
 /* A set, touch, incr or append starts the time again for which an item stays. At level one, a
  * node that has returned since does not know which items are new. */
 static bool
@@ -397,7 +408,7 @@ may_be_evicted(const struct judge *j, const struct call *write, const struct cal
     const struct call *last = call_before(j, c);
 
     if (is_reserved(j, write)) {
-        return false;
+        return may_be_doubted(j, write, c);
     }
     while (last != write && !(last->verb >= VERB_TOUCH && must_show(j, last, c))) {
         last = call_before(j, last);
