@@ -1,4 +1,5 @@
 #include "judge.h"
+#include "judge_episodes.h"
 #include <stdlib.h>
 
 #define SECONDS(n)  ((n)*USEC_PER_SEC)
@@ -9,80 +10,12 @@
 #define DEMOTED     SECONDS(15) /* ... and a node with a slow device has handed over */
 #define PROBED      SECONDS(3)  /* ... and a node knows that its device fails */
 #define FAILOVER    SECONDS(1)
-#define SERVED      SECONDS(3) /* for any reply, and for the failover of a zone or to a demoted node */
+#define SERVED      SECONDS(3)             /* for any reply, also after the loss of a zone */
 #define RECLAIMED   (1100 * USEC_PER_MSEC) /* after a write, flash has made room for the next */
 #define STALL       (150 * USEC_PER_MSEC)
 #define NODE_WINDOW (SCENARIO_MEMORY / 10 * 4) /* bytes; doc/sizing.md */
 
-/* -- the scenario ------------------------------------------------------------------------------ */
-
-typedef bool failure_test(enum failure f);
-
-static bool
-is_any(enum failure f)
-{
-    return f < FAILURES;
-}
-
-/* True if a node loses its memory, or does not hand all its rarely read keys over. */
-static bool
-loses_cold_keys(enum failure f)
-{
-    return !scenario_splits(f) && f != FAILURE_LOST_REPLIES;
-}
-
-static bool
-ends_a_process(enum failure f)
-{
-    return f == FAILURE_CRASH || f == FAILURE_POWER || f == FAILURE_DEVICE_PAUSES;
-}
-
-static bool
-hits_two_nodes(enum failure f)
-{
-    return f == FAILURE_DEVICE_PAUSES;
-}
-
-/* True if the other nodes store records from the first moment on, and so evict. */
-static bool
-hands_keys_over(enum failure f)
-{
-    return f == FAILURE_RESTART || f == FAILURE_DEVICE_DRAIN || f == FAILURE_DEVICE_PAUSES ||
-           f == FAILURE_DRAIN || f == FAILURE_JOIN;
-}
-
-static bool
-starts_early(enum failure f)
-{
-    return f == FAILURE_EARLY;
-}
-
-/* True if a write at level one may be missing on the node that answers later. */
-static bool
-undoes_level_one(enum failure f)
-{
-    return ends_a_process(f) || starts_early(f);
-}
-
-/* Returns such an episode that was not healed at some time between the two, or NULL. */
-static const struct episode *
-episode_find(const struct judge *j, failure_test *is, usec_t from, usec_t until)
-{
-    for (unsigned i = j->scenario->count; i-- > 0;) {
-        const struct episode *e = &j->scenario->episode[i];
-
-        if (is(e->failure) && e->began <= until && e->healed >= from) {
-            return e;
-        }
-    }
-    return NULL;
-}
-
-static const struct episode *
-episode_of(const struct judge *j, failure_test *is, const struct call *c)
-{
-    return episode_find(j, is, c->began, c->ended);
-}
+/* -- the order of calls ------------------------------------------------------------------------ */
 
 /* True if an earlier change had ended in time for c. A gateway's copy lags only behind others. */
 static bool

@@ -58,7 +58,7 @@ struct episode {
     enum failure kind;    /* as --only names it */
     enum failure failure; /* what happens to the victims */
     unsigned victim;      /* the first of them */
-    unsigned victims;     /* a bit for each machine whose own clients are not promised a reply */
+    unsigned victims;     /* a bit for each machine; its own clients are not promised a reply */
     usec_t span;
     bool is_audited;  /* no values are written, and all sessions are looked up before and during */
     bool flushes;     /* a client sends flush_all meanwhile */

@@ -1,19 +1,20 @@
 #include "workload.h"
 #include <stdio.h>
 
-#define TICK          (10 * USEC_PER_MSEC)
-#define STATUS_TICKS  50u
-#define KEY_PAUSE     (3 * USEC_PER_MSEC) /* a version has the time at which a turn began */
-#define PATIENCE      (20 * USEC_PER_SEC) /* for a reply */
-#define SYNC_MAX      (90 * USEC_PER_SEC) /* after a failure has ended */
-#define PAGE_BYTES    24000u
-#define LONG_BYTES    50000u
-#define BACKLOG_MAX   (128u << 10) /* unsent bytes of a filler */
-#define VERB_CHOICES  10u
-#define ROOMY_PERCENT 33u /* of the memory, for the bytes of pages; with the rest it is half full  \
-                           */
+#define TICK         (10 * USEC_PER_MSEC)
+#define STATUS_TICKS 50u
+#define KEY_PAUSE    (3 * USEC_PER_MSEC) /* a version has the time at which a turn began */
+#define PATIENCE     (20 * USEC_PER_SEC) /* for a reply */
+#define SYNC_MAX     (90 * USEC_PER_SEC) /* after a failure has ended */
+#define PAGE_BYTES   24000u
+#define LONG_BYTES   50000u
+#define BACKLOG_MAX  (128u << 10) /* unsent bytes of a filler */
+#define VERB_CHOICES 10u
+#define ROOMY_SHARE  33u /* percent of the memory, for pages; it is then half full */
+33u /* of the memory, for the bytes of pages; with the rest it is half full                    \
+     */
 
-static const struct {
+    static const struct {
     uint32_t size;
     enum verb verb[VERB_CHOICES];
 } groups[GROUPS] = {
@@ -282,7 +283,7 @@ workload_fill(struct workload *w)
     unsigned shares = s->layout == LAYOUT_FLAT ? 3 : s->nodes;
     unsigned bytes = s->is_full
                          ? shares * (SCENARIO_MEMORY + SCENARIO_FLASH)
-                         : SCENARIO_ROOMY_MEMORY / 100 * ROOMY_PERCENT * s->nodes / s->replicas;
+                         : SCENARIO_ROOMY_MEMORY / 100 * ROOMY_SHARE * s->nodes / s->replicas;
     const unsigned steps = 64, pages = bytes / PAGE_BYTES;
 
     for (unsigned step = 0; step < steps; step++) {

@@ -5,7 +5,7 @@
  * memory and flash full, and keys that expire at once. The operator asks the nodes for their
  * status. Each reply goes to the judge, and a broken promise ends the process.
  *
- * Clients avoid a node whose process has ended, and a new node until it has said "in sync".
+ * Clients avoid a node that does not run, and a new node until it has said "in sync".
  */
 #pragma once
 #include "base/rng.h"

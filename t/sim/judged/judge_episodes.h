@@ -1,0 +1,73 @@
+/*
+ * judge_episodes.h - finds the episodes that a call may have met. Private to judge.c.
+ */
+#pragma once
+#include "judge.h"
+
+typedef bool failure_test(enum failure f);
+
+static inline bool
+is_any(enum failure f)
+{
+    return f < FAILURES;
+}
+
+/* True if a node loses its memory, or does not hand all its rarely read keys over. */
+static inline bool
+loses_cold_keys(enum failure f)
+{
+    return !scenario_splits(f) && f != FAILURE_LOST_REPLIES;
+}
+
+static inline bool
+ends_a_process(enum failure f)
+{
+    return f == FAILURE_CRASH || f == FAILURE_POWER || f == FAILURE_DEVICE_PAUSES;
+}
+
+static inline bool
+hits_two_nodes(enum failure f)
+{
+    return f == FAILURE_DEVICE_PAUSES;
+}
+
+/* True if the other nodes store records from the first moment on, and so evict. */
+static inline bool
+hands_keys_over(enum failure f)
+{
+    return f == FAILURE_RESTART || f == FAILURE_DEVICE_DRAIN || f == FAILURE_DEVICE_PAUSES ||
+           f == FAILURE_DRAIN || f == FAILURE_JOIN;
+}
+
+static inline bool
+starts_early(enum failure f)
+{
+    return f == FAILURE_EARLY;
+}
+
+/* True if a write at level one may be missing on the node that answers later. */
+static inline bool
+undoes_level_one(enum failure f)
+{
+    return ends_a_process(f) || starts_early(f);
+}
+
+/* Returns such an episode that was not healed at some time between the two, or NULL. */
+static inline const struct episode *
+episode_find(const struct judge *j, failure_test *is, usec_t from, usec_t until)
+{
+    for (unsigned i = j->scenario->count; i-- > 0;) {
+        const struct episode *e = &j->scenario->episode[i];
+
+        if (is(e->failure) && e->began <= until && e->healed >= from) {
+            return e;
+        }
+    }
+    return NULL;
+}
+
+static inline const struct episode *
+episode_of(const struct judge *j, failure_test *is, const struct call *c)
+{
+    return episode_find(j, is, c->began, c->ended);
+}
