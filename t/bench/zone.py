@@ -71,8 +71,10 @@ def measure(megabytes):
             began = time.monotonic()
             c.pause(0)
             c.pause(1)
-            while time.monotonic() < QUIET + max([began] + [k.bad[-1][0] for k in clients if k.bad]):
+            last = began
+            while time.monotonic() < last + QUIET:
                 time.sleep(0.1)
+                last = max([last] + [k.bad[-1][0] for k in clients if k.bad])
         bad = {level: [one for k in clients for one in k.bad if k.level == level and one[0] > began]
                for level in LEVELS}
         return {level: (max([began] + [at for at, _ in some]) - began, sum(f for _, f in some))

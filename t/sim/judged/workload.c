@@ -11,10 +11,8 @@
 #define BACKLOG_MAX  (128u << 10) /* unsent bytes of a filler */
 #define VERB_CHOICES 10u
 #define ROOMY_SHARE  33u /* percent of the memory, for pages; it is then half full */
-33u /* of the memory, for the bytes of pages; with the rest it is half full                    \
-     */
 
-    static const struct {
+static const struct {
     uint32_t size;
     enum verb verb[VERB_CHOICES];
 } groups[GROUPS] = {
