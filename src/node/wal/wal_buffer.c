@@ -300,8 +300,8 @@ wal_buffer_merge(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
         if (now.pinned) {
             store_unpin(ctx, now.pinned);
         }
-    } else if (!t.old) {
-        /* The log may still hold an older record that was evicted. */
+    } else if (!t.old && (ret != STORE_OLDER || !t.raw)) {
+        /* The log may hold an older record that was evicted. A note would bury a tombstone too. */
         wal_buffer_put_note(j, queue, t.hash, record->version);
     }
     store_unlock(&t);

@@ -21,6 +21,7 @@ begin_with(const struct wal_buffer_config *more)
     struct wal_buffer_config c = *more;
 
     config.item_size_max = 16 << 20;
+    config.tombstone_life = 60;
     engine_init(&e, &config);
     c.store = e.store;
     c.queues = 2;
@@ -171,6 +172,21 @@ Test(wal_buffer, reading_does_not_release_entries, .init = begin, .fini = end)
 
 /* A value of hundreds of pieces needs no more spans than any other, and what was copied for it goes
  * with it. */
+/* Recovery would take a note of that version for the removal of the tombstone. */
+Test(wal_buffer, repeated_tombstone_is_logged_once_and_without_a_note, .init = begin, .fini = end)
+{
+    struct store_record first = { .key = SLICE("key"),
+                                  .version = engine_put(&e, "key", SLICE("old"), 0, 0) + 1,
+                                  .tombstone = true };
+    struct store_record again = first;
+
+    cr_assert(eq(int, wal_buffer_merge(j, 0, e.ctx, &first), STORE_MERGED));
+    uint64_t after = take(0, 0, LANE, 64);
+
+    cr_assert(eq(int, wal_buffer_merge(j, 0, e.ctx, &again), STORE_OLDER));
+    cr_expect(eq(u64, take(0, after, LANE, 64), after));
+}
+
 Test(wal_buffer, a_value_of_many_pieces_is_one_entry, .init = begin, .fini = end)
 {
     static const size_t lens[] = { 10, 8 << 20, 10 };
