@@ -158,6 +158,7 @@ struct view {
     bool              has_missed;  /* the same, or from before a report of missed updates */
     bool              is_foreign;  /* its unverified records are those of another cluster */
     bool              will_return; /* it steps down, and keeps its records for its return */
+    bool              keeps_keys;  /* it stops, and the other nodes have no room for its keys */
     bool              drains;      /* it steps down, and leaves the ring */
     bool              keeps_deletions; /* a member may come back with old records */
     uint64_t          compare_round;   /* a new number: all other nodes are to compare */

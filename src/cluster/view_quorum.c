@@ -278,8 +278,7 @@ view_quorum_drop_owned(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v)
 }
 
 bool
-view_quorum_awaits(const struct view *v, bool (*may_have_records)(const void *arg, uint16_t index),
-                   const void *arg)
+view_quorum_awaits(const struct view *v, bool has_disks)
 {
     for (size_t i = 0; i < ring_points(v->ring); i++) {
         uint32_t position = ring_position_at(v->ring, i);
@@ -289,7 +288,11 @@ view_quorum_awaits(const struct view *v, bool (*may_have_records)(const void *ar
                              : 0;
 
         for (unsigned k = 0; k < count; k++) {
-            if (may_have_records(arg, owner[k])) {
+            const struct view_node *n = &v->node[owner[k]];
+
+            /* A node that is forgotten or has drained has left too, but has no place. */
+            if (n->state == MEMBER_DEAD ||
+                (n->state == MEMBER_LEFT && has_disks && n->place != RING_REPLACED)) {
                 return true;
             }
         }

@@ -43,9 +43,8 @@ void view_quorum_differ(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v,
 void view_quorum_add_borrowed(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v);
 /* Removes the groups in which this node owns every key, by one of the two rings. */
 void view_quorum_drop_owned(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v);
-/* True if an orphaned group has an owner for which may_have_records() holds. */
-bool view_quorum_awaits(const struct view *v,
-                        bool (*may_have_records)(const void *arg, uint16_t index), const void *arg);
+/* True if an orphaned group has a dead owner, or with has_disks a stopped one. */
+bool view_quorum_awaits(const struct view *v, bool has_disks);
 /* Returns the number of orphaned groups, of CLUSTER_PARTITIONS. */
 unsigned view_quorum_orphaned_count(const struct view *v);
 

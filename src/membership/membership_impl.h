@@ -239,6 +239,10 @@ usec_t membership_ring_dead(struct membership *c, const struct ring_entry *op, u
 /* Requests a ring entry. The stamp is raised above that of the old entry. The caller repeats the
  * request in its later steps until the ring has changed. Without a proposer, this node is it. */
 void membership_ring_propose(struct membership *c, struct ring_entry op, usec_t now);
+typedef bool membership_node_fn(const struct membership *c, const struct view_node *n);
+/* True if for some keys `serves` holds for no owner, and `has`, unless it is NULL, for one. */
+bool membership_ring_strands(const struct membership *c, membership_node_fn *has,
+                             membership_node_fn *serves);
 /* True if this node has the lowest id of all live nodes. */
 bool membership_self_is_lowest(const struct membership *c);
 /* Returns the replication factor. */
@@ -312,10 +316,6 @@ struct ring_entries *membership_majority_entries(struct membership *c, usec_t no
 /* True if dead nodes have to stay in the draft. Without their entries, nodes that restart would not
  * know that they are absent, and might found a series beside theirs. */
 bool membership_quorum_keeps_dead(const struct membership *c);
-/* True if a stopped node must not be replaced, because its data directory may have the last copies
- * of quorum keys. A replaced node that has left counts as given up. leaves_orphans: some key has no
- * serving owner, which keeps every stopped node, whether it owns that key or not. */
-bool membership_quorum_keeps_stopped(const struct membership *c, node_id id, bool leaves_orphans);
 /* Tells the other nodes if this one has begun or ceased to use the level quorum. */
 void membership_quorum_announce(struct membership *c, usec_t now);
 /* Follows the version clock of a vote's sender. */
@@ -476,6 +476,14 @@ void membership_leave_step(struct membership *c, usec_t now);
 /* True if the member seems to have stopped with the whole cluster, which needs no failover. */
 bool membership_leave_is_shutdown(const struct membership *c, const struct swim_member *m);
 
+/* -- membership_stopped.c ---------------------------------------------------------------------- */
+
+/* True if that node, which may be this one, stops or has stopped and must keep its place.
+ * has_orphans: some keys may be only on nodes that do not serve. */
+bool membership_stopped_stays(const struct membership *c, node_id id, bool has_orphans);
+/* Returns the cluster_restart_bits() of this node's temporary stop; not 0 with a data directory. */
+uint64_t membership_stopped_restart_bits(const struct membership *c);
+
 /* -- membership_memfile.c ---------------------------------------------------------------------- */
 
 /* Call when the node is about to enter the ring. Returns false, and sets a timer, while it has
@@ -515,6 +523,9 @@ enum restore_result {
     RESTORE_ALL,  /* serve the restored records */
 };
 enum restore_result membership_restore_look(struct membership *c, usec_t now);
+/* True if this node has not served since its start, and must not yet: some keys have no serving
+ * owner, but one that ran on after this node. */
+bool membership_restore_is_behind(const struct membership *c);
 /* See membership_locked_out(). */
 void membership_restore_shut(struct membership *c, usec_t now);
 

@@ -10,9 +10,10 @@
  * If nodes misjudge each other, their saved rings differ, and the next start takes longer.
  *
  * A node keeps its place only if the others can do without it: each of its keys has another owner
- * that keeps serving, and the running nodes stay a majority. Otherwise it drains. Before it decides
- * it announces its stop and asks the others. Of two nodes that stop at once, one then knows of the
- * other. A node without a data directory waits only for the answers.
+ * that keeps serving, and the running nodes stay a majority. Otherwise it drains, unless they lack
+ * the room (membership_stopped.c). Before it decides it announces its stop and asks the others. Of
+ * two nodes that stop at once, one then knows of the other. A node without a data directory waits
+ * only for the answers.
  *
  * The last signals of a cluster shutdown can come after that decision. A node therefore ends every
  * wait for a transfer once all other nodes have announced their stop.
@@ -145,7 +146,7 @@ static bool
 stop_is_for_good(const struct membership *c)
 {
     return SETTINGS_LIVE(c->settings->cluster.leave_on_stop) == SETTINGS_LEAVE_AUTO &&
-           c->view->replicas < 2;
+           c->view->replicas < 2 && !membership_stopped_stays(c, c->self.id, false);
 }
 
 /* True if another live node can keep records: it has announced no stop, or may save them. */
@@ -240,8 +241,9 @@ entry_is_needed(struct membership *c, usec_t now)
 
 /* True if another node serves and has announced no stop. */
 static bool
-node_stays(const struct membership *c, node_id id)
+node_stays(const struct membership *c, const struct view_node *n)
 {
+    node_id id = n->info.id;
     const struct ring_entry *op = ring_entries_find(c->ops, id);
     struct swim_member m;
 
@@ -250,26 +252,17 @@ node_stays(const struct membership *c, node_id id)
            m.info->phase != PHASE_DRAINING && m.info->nonce <= op->run;
 }
 
-/* True if this node owns keys of which no other owner stays. */
+static bool
+node_is_self(const struct membership *c, const struct view_node *n)
+{
+    return n->info.id == c->self.id;
+}
+
+/* True if this node owns keys of which no other owner stays, or may be the fallback of some. */
 static bool
 has_last_copies(const struct membership *c)
 {
-    const struct view *v = c->view;
-
-    for (size_t i = 0; i < ring_points(v->ring); i++) {
-        uint16_t owner[CLUSTER_OWNERS_MAX];
-        unsigned count = ring_owners_at(v->ring, ring_position_at(v->ring, i), owner);
-        bool owns = false, stays = false;
-
-        for (unsigned k = 0; k < count; k++) {
-            owns |= owner[k] == v->self;
-            stays = stays || node_stays(c, v->node[owner[k]].info.id);
-        }
-        if (owns && !stays) {
-            return true;
-        }
-    }
-    return v->orphans; /* it may be their fallback */
+    return c->view->orphans || membership_ring_strands(c, node_is_self, node_stays);
 }
 
 /* True if this node may give up its place at a temporary stop: a node of the majority remains. */
@@ -279,8 +272,9 @@ entry_can_go(const struct membership *c)
     const struct view *v = c->view;
 
     for (uint16_t i = 0; v->replicas > 1 && !v->minority && i < v->count; i++) {
-        if (node_stays(c, v->node[i].info.id)) {
-            return c->self.weight > 0 || c->settings->cluster.witness;
+        if (node_stays(c, &v->node[i])) {
+            return c->self.weight > 0 ? !membership_stopped_stays(c, c->self.id, false)
+                                      : c->settings->cluster.witness;
         }
     }
     return false;
@@ -326,7 +320,7 @@ last_offers_are_due(struct membership *c, usec_t now)
         own && !cluster_entry_is_serving(own) && own->state != RING_JOINING && !c->stop.has_drained;
     bool may_have = c->stop.stage == STOP_DRAINING ? is_deposed : own && c->view->fallback;
 
-    if (!may_have || !membership_others_serve(c)) {
+    if (!may_have || !membership_others_serve(c) || c->view->keeps_keys) {
         return false;
     }
     if ((c->stop.stage == STOP_DRAINING || c->view->orphans) && !c->stop.offers_last &&
@@ -531,9 +525,9 @@ membership_leave_begin(struct membership *c, bool for_good, usec_t now)
 {
     if (c->stop.stage == STOP_NONE) {
         membership_takeover_begin(c, now);
-        c->self.features |= for_good ? 0 : c->stop.restart;
         c->stop.is_early = c->self.phase == PHASE_JOINING;
         c->stop.deadline = now + 2 * settings_drain_timeout(c->settings) + SPARE;
+        c->self.features |= for_good ? 0 : membership_stopped_restart_bits(c);
     }
     c->view_stale = true; /* the workers list keys for the nodes that take over */
     if (!for_good && c->self.phase == PHASE_UP && (keeps_records(c) || c->view->replicas > 1)) {

@@ -129,24 +129,6 @@ members_tell(struct membership *c, const struct view *v, usec_t now)
     return ok;
 }
 
-struct absence {
-    const struct membership *c;
-    const struct view       *view;
-};
-
-static bool
-node_may_have_records(const void *arg, uint16_t index)
-{
-    const struct absence *a = arg;
-    const struct view_node *n = &a->view->node[index];
-    bool has_disk = a->c->settings->disk.data_dir[0] != '\0';
-
-    if (n->state == MEMBER_LEFT) { /* stopped; one that is forgotten or drained has no place */
-        return has_disk && n->place != RING_REPLACED;
-    }
-    return n->state == MEMBER_DEAD;
-}
-
 /* -- version clocks ---------------------------------------------------------------------------- */
 
 /* Follows the clock of an earlier message. The time of the call that received it may be older than
@@ -279,7 +261,7 @@ membership_quorum_on_view(struct membership *c, struct view *v, usec_t now)
         consensus_doubt(c->votes.consensus); /* a returning owner may have to offer its records */
     }
     q->holds_ring = v->quorum.is_used && v->quorum.has_leases &&
-                    view_quorum_awaits(v, node_may_have_records, &(struct absence){ c, v });
+                    view_quorum_awaits(v, c->settings->disk.data_dir[0] != '\0');
     q->pending_at = view_is_serving(c->view) ? q->pending_at : 0;
     state_update(c, &v->quorum, now);
     membership_complete_on_view(c, v);
@@ -474,22 +456,4 @@ membership_quorum_keeps_dead(const struct membership *c)
 {
     return c->view->quorum.is_used && c->view->quorum.has_leases &&
            !consensus_status(c->votes.consensus)->has_majority;
-}
-
-static bool
-node_is_at(const void *arg, uint16_t index)
-{
-    return *(const uint16_t *)arg == index;
-}
-
-bool
-membership_quorum_keeps_stopped(const struct membership *c, node_id id, bool leaves_orphans)
-{
-    const struct view *v = c->view;
-    uint16_t at = view_find(v, id);
-    struct swim_member m;
-
-    return v->quorum.is_used && v->quorum.has_leases && c->settings->disk.data_dir[0] != '\0' &&
-           swim_member_find(c->swim, id, &m) && m.state == MEMBER_LEFT &&
-           (leaves_orphans || view_quorum_awaits(v, node_is_at, &at));
 }

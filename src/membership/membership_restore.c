@@ -7,6 +7,10 @@
  * After OTHERS_WAIT, or if their rings differ, the nodes that are back merge their rings. The
  * resulting primaries have the latest records and serve them; the others resync and offer theirs.
  *
+ * With keys above level one, a node that knows of its failover does not enter the ring while some
+ * keys have their latest values only on nodes that ran on after it. So the nodes return in the
+ * reverse order of their stops. Only an operator's "forget" ends the wait for an absent node.
+ *
  * A new node that meets such nodes waits with them. If it served first, they would take it for the
  * cluster, and their keys would miss until they had offered them.
  *
@@ -14,7 +18,9 @@
  * waits LOCKED_WAIT more, since the node that rejects it may have newer ones.
  */
 #include "membership/membership_impl.h"
+#include "node/core/node.h"
 #include "proto/gossip_codec.h"
+#include "settings/write_level.h"
 #include <assert.h>
 
 #define OTHERS_WAIT  (30 * USEC_PER_SEC) /* for the others: machines do not start all at once */
@@ -33,9 +39,9 @@ time_lower(usec_t *time, uint64_t saved)
     *time = saved > 0 && saved < (uint64_t)*time ? (usec_t)saved : *time;
 }
 
-/* Parses the saved ring. Ignores malformed data. */
-static void
-former_read(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
+/* Ignores malformed data. */
+void
+membership_restore_read(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
 {
     struct gossip_codec_reader r;
     struct gossip_message m;
@@ -44,6 +50,9 @@ former_read(struct membership *c, usec_t until, struct slice saved_ring, usec_t 
     usec_t last_record = saved_ring.len == 0 ? 1 : until < now ? until : now;
     usec_t whole_at = last_record, covered_at = last_record, complete = 0;
 
+    assert(c->due == 0 && until > 0);
+    membership_self_init(c, now); /* loading the records may have taken long */
+    c->restore.has_records = true;
     while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
         if (m.kind == GOSSIP_CONFIG) {
             c->config.in_force = *m.config;
@@ -54,6 +63,8 @@ former_read(struct membership *c, usec_t until, struct slice saved_ring, usec_t 
         }
         if (m.digest == MEMBERSHIP_CLEAN_STOP) {
             c->stand_in.last_ring = (uint32_t)m.ring_digest;
+        } else if (m.digest == MEMBERSHIP_HAD_ALL && c->node) {
+            c->node->had_all_until = (usec_t)m.ring_digest;
         } else if (m.digest == MEMBERSHIP_OWES_REPAIR) {
             c->restore.owes_repair = true;
         } else if (m.digest != 0) {
@@ -87,32 +98,33 @@ membership_saved_whole_at(const struct membership *c, struct slice saved_ring)
     return at;
 }
 
-void
-membership_restore_read(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
+/* True if the entry made its node the primary of some keys. */
+static bool
+ring_entry_held(const struct ring_entry *op)
 {
-    assert(c->due == 0 && until > 0);
-    membership_self_init(c, now); /* loading the records may have taken long */
-    c->restore.has_records = true;
-    former_read(c, until, saved_ring, now);
+    return (cluster_entry_is_serving(op) || membership_entry_is_disputed(op)) && op->weight > 0;
+}
+
+/* True if its last run ended after its failover, so it may have old values above level one. */
+static bool
+self_is_behind(const struct membership *c)
+{
+    const struct ring_entries *ring = c->restore.saved.used;
+
+    return c->self.weight > 0 && write_level_may_exceed_one(c->settings) &&
+           ring_plan_size(ring) > 0 && !ring_entry_held(ring_entries_find(ring, c->self.id));
 }
 
 void
 membership_has_data(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
 {
     membership_restore_read(c, until, saved_ring, now);
-    if (ring_entries_find(c->restore.saved.used, c->self.id)) {
+    if (ring_entries_find(c->restore.saved.used, c->self.id) || self_is_behind(c)) {
         c->restore.until = now + OTHERS_WAIT;
         /* announced while it joins */
         c->self.ring_digest = ring_entries_digest(c->restore.saved.used);
         membership_swim_step(c, &(struct swim_event){ .kind = SWIM_INFO, .info = &c->self }, now);
     }
-}
-
-/* True if the entry made its node the primary of some keys. */
-static bool
-ring_entry_held(const struct ring_entry *op)
-{
-    return (cluster_entry_is_serving(op) || membership_entry_is_disputed(op)) && op->weight > 0;
 }
 
 /* Finds a node that makes the saved ring obsolete; returns false if there is none. Such a node
@@ -286,7 +298,7 @@ outage_look(struct membership *c, usec_t now)
         return RESTORE_NOT;
     }
     if (!c->restore.is_told) {
-        if (now >= c->restore.until) {
+        if (now >= c->restore.until && !self_is_behind(c)) {
             (void)membership_note_add(c, MEMBERSHIP_OUTAGE);
         }
         former_tell(c, now);
@@ -295,7 +307,59 @@ outage_look(struct membership *c, usec_t now)
     if (now < c->restore.until) {
         return RESTORE_WAIT;
     }
+    if (!was || self_is_behind(c)) {
+        return RESTORE_NOT; /* the end of a draft may have brought its former entry back */
+    }
     return cluster_entry_is_serving(own) && own->run == was->run ? RESTORE_ALL : RESTORE_NOT;
+}
+
+/* True if the node serves by the entry of its present run. */
+static bool
+node_is_back(const struct membership *c, const struct view_node *n)
+{
+    return n->serving && n->state < MEMBER_DEAD &&
+           n->info.nonce <= ring_entries_find(c->view->entries, n->info.id)->run;
+}
+
+/* True if the node has served after this one, and may yet return with those writes. If it runs, it
+ * may have lost its files, or wait for this node in turn: after a crash, or when none serves. */
+static bool
+node_is_ahead(const struct membership *c, const struct view_node *n)
+{
+    usec_t since = n->since > c->ring_changed_at ? n->since : c->ring_changed_at;
+    bool is_stuck = n->info.phase == PHASE_JOINING &&
+                    (n->info.ring_digest == 0 || c->swim_now - since > NEW_WAIT);
+
+    return n->place != RING_REPLACED && n->info.id != c->self.id &&
+           (n->place != RING_SYNCING ||
+            ring_entry_held(ring_entries_find(c->restore.saved.used, n->info.id))) &&
+           (n->state >= MEMBER_DEAD || (c->self.phase == PHASE_JOINING && !is_stuck));
+}
+
+bool
+membership_restore_is_behind(const struct membership *c)
+{
+    return c->restore.until != 0 && self_is_behind(c) &&
+           (c->view_stale || membership_ring_strands(c, node_is_ahead, node_is_back));
+}
+
+static enum restore_result
+behind_wait(struct membership *c, usec_t now)
+{
+    const struct ring_entry *own = membership_self_entry(c);
+
+    if (cluster_entry_is_serving(own)) { /* the others would wait to copy from it */
+        struct ring_entry op = *own;
+
+        op.state = RING_SYNCING;
+        membership_ring_propose(c, op, now);
+    }
+    if (c->view_stale) {
+        membership_wake_by(c, now + USEC_PER_MSEC);
+    } else if (!c->restore.is_noted) {
+        c->restore.is_noted = membership_note(c, MEMBERSHIP_BEHIND, true);
+    }
+    return RESTORE_WAIT;
 }
 
 /* True if the member has a ring, saved or in use, and may soon serve by it. Until this node has
@@ -354,6 +418,9 @@ membership_restore_look(struct membership *c, usec_t now)
         former_tell(c, now);
         c->restore.until = now;
         result = outage_look(c, now); /* its votes may have brought a later ring */
+    }
+    if (result == RESTORE_NOT && membership_restore_is_behind(c)) {
+        result = behind_wait(c, now);
     }
     if (result == RESTORE_WAIT) {
         (void)membership_is_due(c, c->restore.until, now);

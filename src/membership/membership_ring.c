@@ -175,6 +175,31 @@ replicas_are_urgent(const struct membership *c)
            membership_quorum_is_lost(c, false);
 }
 
+bool
+membership_ring_strands(const struct membership *c, membership_node_fn *has,
+                        membership_node_fn *serves)
+{
+    const struct view *v = c->view;
+    unsigned in = 0, out = 0;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        *(serves(c, n) ? &in : &out) += n->in_ring;
+    }
+    for (size_t i = 0; (out >= v->replicas || in == 0) && i < ring_points(v->ring); i++) {
+        uint16_t owner[CLUSTER_OWNERS_MAX];
+        unsigned count = ring_owners_at(v->ring, ring_position_at(v->ring, i), owner);
+        bool is_had = false;
+
+        for (; count > 0 && !serves(c, &v->node[owner[count - 1]]); count--) {
+            is_had |= !has || has(c, &v->node[owner[count - 1]]);
+        }
+        if (count == 0 && is_had) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* True if a node of the view serves, and is not dead by the latest gossip. */
 static bool
 node_goes_on(const struct membership *c, const struct view_node *n)
@@ -187,24 +212,7 @@ node_goes_on(const struct membership *c, const struct view_node *n)
 bool
 membership_ring_leaves_orphans(const struct membership *c)
 {
-    const struct view *v = c->view;
-    unsigned out = 0;
-
-    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        out += n->in_ring && !node_goes_on(c, n);
-    }
-    for (size_t i = 0; out >= v->replicas && i < ring_points(v->ring); i++) {
-        uint16_t owner[CLUSTER_OWNERS_MAX];
-        unsigned count = ring_owners_at(v->ring, ring_position_at(v->ring, i), owner);
-
-        while (count > 0 && !node_goes_on(c, &v->node[owner[count - 1]])) {
-            count--;
-        }
-        if (count == 0) {
-            return true;
-        }
-    }
-    return false;
+    return membership_ring_strands(c, NULL, node_goes_on);
 }
 
 /* True if a node that does not serve has copied its keys, as a demoted one has. It takes over when
@@ -266,13 +274,13 @@ depose_step(struct membership *c, usec_t now)
             continue;
         }
         if (cluster_entry_is_serving(op) || membership_entry_is_disputed(op)) {
-            bool replaces = leaves_orphans && !membership_quorum_keeps_stopped(c, op->node, true);
+            bool replaces = leaves_orphans && !membership_stopped_stays(c, op->node, true);
 
             entry_conclude(c, op, replaces ? RING_REPLACED : RING_SYNCING, now);
         } else if (op->state == RING_JOINING) {
             membership_ring_remove(c, op->node, op->stamp + MEMBERSHIP_VERDICT_STEP, now);
         } else if (op->state == RING_REPLACED || after == 0 ||
-                   membership_quorum_keeps_stopped(c, op->node, leaves_orphans)) {
+                   membership_stopped_stays(c, op->node, leaves_orphans || c->quorum.holds_ring)) {
             continue;
         } else if (now - since >= after + restart_time(c, op->node) || leaves_orphans ||
                    replicas_are_urgent(c)) {
@@ -451,7 +459,8 @@ forget_step(struct membership *c, usec_t now)
                            ? membership_ring_gone(c, op->node, now)
                            : INT64_MAX;
 
-        if (since < now - after - restart_time(c, op->node) ||
+        if ((since < now - after - restart_time(c, op->node) &&
+             !membership_stopped_stays(c, op->node, c->view->orphans)) ||
             (since < now && entry_is_needless(c, op))) {
             (void)membership_list_put(c, &gone, op->node);
         }

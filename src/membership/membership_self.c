@@ -35,44 +35,37 @@ other_runs(const struct membership *c, const struct ring_entry *op)
            m.info->nonce <= op->run;
 }
 
-bool
-membership_others_serve(const struct membership *c)
+/* True if such an entry has that state, and at least that weight. */
+static bool
+others_are(const struct membership *c, enum ring_state state, unsigned weight)
 {
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
         const struct ring_entry *op = ring_entries_at(c->ops, i);
 
-        if (cluster_entry_is_serving(op) && op->weight > 0 && other_runs(c, op)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool
-membership_others_drain(const struct membership *c)
-{
-    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        const struct ring_entry *op = ring_entries_at(c->ops, i);
-
-        if (op->kind == RING_ENTRY_MEMBER && op->state == RING_LEAVING && other_runs(c, op)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool
-membership_others_join(const struct membership *c)
-{
-    for (size_t i = 0; !c->view->minority && i < ring_entries_count(c->ops); i++) {
-        const struct ring_entry *op = ring_entries_at(c->ops, i);
-
-        if (op->kind == RING_ENTRY_MEMBER && op->state == RING_JOINING && op->weight > 0 &&
+        if (op->kind == RING_ENTRY_MEMBER && op->state == state && op->weight >= weight &&
             other_runs(c, op)) {
             return true;
         }
     }
     return false;
+}
+
+bool
+membership_others_serve(const struct membership *c)
+{
+    return others_are(c, RING_UP, 1) || others_are(c, RING_LEAVING, 1);
+}
+
+bool
+membership_others_drain(const struct membership *c)
+{
+    return others_are(c, RING_LEAVING, 0);
+}
+
+bool
+membership_others_join(const struct membership *c)
+{
+    return !c->view->minority && others_are(c, RING_JOINING, 1);
 }
 
 bool
@@ -147,7 +140,8 @@ membership_others_ready(const struct membership *c)
         const struct ring_entry *op = membership_entry(c, m.info->id);
 
         if (m.state < MEMBER_DEAD && op && op->state != RING_LEAVING && op->weight > 0 &&
-            m.info->ready != c->view->next_ring_id) {
+            m.info->ready != c->view->next_ring_id &&
+            (m.info->phase != PHASE_JOINING || cluster_entry_is_serving(op))) {
             return false;
         }
     }
@@ -280,6 +274,7 @@ change_apply(struct membership *c, enum change_kind change, usec_t now)
     } else if (change == CHANGE_SERVE || change == CHANGE_TAKE_OVER) {
         c->defend_next = c->self.phase == PHASE_UP ? now + membership_scale(c, DEFEND_EVERY) : 0;
         c->self.phase = is_stopping ? PHASE_DRAINING : PHASE_UP;
+        c->restore.until = 0;
     }
     if (change == CHANGE_TAKE_OVER && !membership_anti_entropy_has_caught_up(c)) {
         membership_anti_entropy_request(c, REASON_EARLY_TAKEOVER, now);
@@ -417,7 +412,7 @@ sync_step(struct membership *c, usec_t now)
         (own->state != RING_JOINING && own->state != RING_SYNCING)) {
         entry_resync(c, now); /* other nodes changed its entry meanwhile */
     } else if (!membership_others_serve(c)) {
-        if (self_is_first(c) && !others_may_serve(c, now)) {
+        if (self_is_first(c) && !others_may_serve(c, now) && !membership_restore_is_behind(c)) {
             entry_serve(c, now);
         }
     } else if (membership_slow_stays_out(c, now)) {
@@ -432,7 +427,8 @@ sync_step(struct membership *c, usec_t now)
     } else if (!membership_anti_entropy_has_caught_up(c)) {
         /* One more barrier: a node that confirms it has replicated all earlier writes. */
         membership_self_propose(c, CHANGE_CATCH_UP, (enum ring_state)own->state, now);
-    } else if (!membership_quorum_delays_takeover(c, now) && !membership_group_take_over(c, now)) {
+    } else if (!membership_quorum_delays_takeover(c, now) && !membership_restore_is_behind(c) &&
+               !membership_group_take_over(c, now)) {
         membership_self_propose(c, CHANGE_TAKE_OVER, RING_UP, now);
     }
 }

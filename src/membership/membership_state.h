@@ -216,6 +216,7 @@ struct membership_majority {
 /* The same for a ring that was saved before this node had repaired the nodes that were behind. The
  * digests in between are those of membership_former_keys.c. */
 #define MEMBERSHIP_OWES_REPAIR (MEMBERSHIP_CLEAN_STOP - VIEW_QUORUM_WORDS - 1)
+#define MEMBERSHIP_HAD_ALL     (MEMBERSHIP_OWES_REPAIR - 1) /* node.had_all_until follows */
 
 /* See membership_former_keys.c. */
 struct membership_former_keys {
@@ -229,8 +230,9 @@ struct membership_restore {
     struct membership_rings saved;        /* by that run */
     bool                    owes_repair;  /* that run ended while other nodes were behind */
     bool                    is_told;      /* it has given the saved ring to the other nodes */
-    bool                    is_noted;     /* without one, it has had to wait for other nodes */
-    usec_t                  until;        /* end of the wait for its nodes; 0: not waiting */
+    bool                    is_noted;     /* it has reported that it waits for other nodes */
+    usec_t                  until;        /* end of the wait for its nodes; 0: none, or it has
+                                             served since */
     usec_t                  locked_until; /* it starts no cluster until then; 0: not locked out */
     usec_t                  ask_at;       /* earliest time to request a running node's ring */
 };

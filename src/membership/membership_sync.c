@@ -236,8 +236,19 @@ membership_write_clean_stop(const struct membership *c, struct buf *out)
     struct gossip_message m = { .kind = GOSSIP_DIGEST,
                                 .digest = MEMBERSHIP_CLEAN_STOP,
                                 .ring_digest = UINT64_C(1) << 63 | c->stand_in.last_ring };
+    const struct ring_entry *own = membership_self_entry(c);
+    usec_t began = membership_clock_past(c, c->stop.takeover.began);
+    struct gossip_message had_all = { .kind = GOSSIP_DIGEST,
+                                      .digest = MEMBERSHIP_HAD_ALL,
+                                      .ring_digest = (uint64_t)began };
+    /* No failover has preceded its stop. A draft has no regular stamps. */
+    bool has_served = c->stop.is_done && own && view_dead_count(c->view) == 0 &&
+                      !c->view->has_missed && membership_anti_entropy_is_verified(c) &&
+                      (c->self.phase == PHASE_UP || own->stamp >= began || c->votes.draft != 0);
 
-    return c->self.phase == PHASE_JOINING || gossip_codec_append(&m, out);
+    return c->self.phase == PHASE_JOINING ||
+           (gossip_codec_append(&m, out) &&
+            (!has_served || c->stop.is_early || gossip_codec_append(&had_all, out)));
 }
 
 bool

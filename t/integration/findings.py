@@ -392,6 +392,17 @@ def deaths():
         shows(node, gone="stopped crashed")
 
 
+def early_start():
+    with Machines(2, disks=True, write_level="all", **NAMED) as c:
+        c.synced()
+        c.leave(0)
+        c.leave(1)
+        node = c.restart(0)
+        shows(node, "behind", seconds=90)
+        succeed(node, "forget", f"127.0.0.1:{c.client_ports[1]}")
+        shows(node, gone="behind joining")
+
+
 def suspicion():
     """A node that reaches no other one doubts itself, so its suspicions last."""
     with Machines(4, **NAMED) as c:
@@ -509,7 +520,7 @@ if __name__ == "__main__":
                      logins, changes, seeds, memory_and_connections, encryption, pools_and_prefixes,
                      disk, gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit,
                      sole_seed, run_without_a_marker, authorities, suspicion, narrowed_tenant,
-                     rotation],
+                     rotation, early_start],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")

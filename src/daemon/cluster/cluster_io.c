@@ -11,6 +11,7 @@
 #include "net/sockaddr.h"
 #include "node/core/node.h"
 #include "node/core/worker.h"
+#include "node/stats/own_findings.h"
 #include "node/stats/watch.h"
 #include "proto/gossip_codec.h"
 
@@ -139,6 +140,11 @@ event_report(struct cluster_io *g, const struct membership_event *e)
     }
     if (e->kind == MEMBERSHIP_AWAITS) {
         g->config.shut_out(g->config.arg);
+    } else if (e->kind == MEMBERSHIP_BEHIND) {
+        own_findings_set(n, FINDING_behind, true);
+        g->config.shut_out(g->config.arg);
+        /* A script may start the other nodes only once this start has ended. */
+        systemd_notify("READY=1\nSTATUS=waiting for the nodes that stopped later");
     }
 }
 
@@ -210,6 +216,7 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
     if (!g->is_up &&
         (membership_phase(g->membership) != PHASE_JOINING || g->settings->cluster.witness)) {
         g->is_up = true;
+        own_findings_set(g->config.node, FINDING_behind, false);
         g->config.up(g->config.arg);
         alone_log(g);
     } else if (g->is_alone) {

@@ -390,6 +390,9 @@ restart_log(const struct membership_event *n)
     if (n->kind == MEMBERSHIP_OUTAGE) {
         log_line(LOG_LEVEL_WARNING, "cluster: not all nodes are back with the same ring; serving "
                  "the available replicas, which may lack later writes");
+    } else if (n->kind == MEMBERSHIP_BEHIND) {
+        log_line(LOG_LEVEL_WARNING, "cluster: other nodes ran on after this one, and have later "
+                 "values; this node serves no key until they are back or forgotten");
     } else if (n->kind == MEMBERSHIP_DISCARDS) {
         log_line(LOG_LEVEL_WARNING, "cluster: discarding the items of the memory file or flash "
                  "file, because %s; they may be outdated",
@@ -492,6 +495,7 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
         return;
     case MEMBERSHIP_OUTAGE:
     case MEMBERSHIP_AWAITS:
+    case MEMBERSHIP_BEHIND:
     case MEMBERSHIP_DISCARDS:
         restart_log(n);
         return;

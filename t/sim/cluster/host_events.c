@@ -58,6 +58,7 @@ host_take_note(struct host *h, const struct membership_event *n)
         sim_trace(h->world, "node %u: stops waiting for the nodes of its last run", h->index);
         break;
     case MEMBERSHIP_AWAITS:
+    case MEMBERSHIP_BEHIND:
     case MEMBERSHIP_DISCARDS:
         sim_trace(h->world, "node %u: waits for members that have a ring", h->index);
         break;

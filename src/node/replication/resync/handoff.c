@@ -23,9 +23,12 @@
 static uint64_t
 revival_as_of(const struct worker *w, struct slice key)
 {
-    return w->view->has_missed && write_level_of_key(w->node->settings, key) != WRITE_LEVEL_QUORUM
-               ? missed_writes_as_of(w)
-               : UINT64_MAX;
+    enum write_level level = write_level_of_key(w->node->settings, key);
+    bool is_sure = level == WRITE_LEVEL_ALL && w->view->complete_ring != 0; /* no damaged file */
+    uint64_t had = is_sure ? store_version_of_time(w->node->had_all_until) : 0;
+    uint64_t as_of = had > missed_writes_as_of(w) ? had : missed_writes_as_of(w);
+
+    return w->view->has_missed && level != WRITE_LEVEL_QUORUM ? as_of : UINT64_MAX;
 }
 
 void
@@ -328,7 +331,8 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
         handoff_revive(w, r->key, hash);
     } else if (primary == VIEW_NO_NODE ||
                (!view_lacks(v, primary, r->key, hash, true) && v->node[v->self].in_ring &&
-                v->node[v->self].info.phase != PHASE_DRAINING && view_holds(v, r->key, hash))) {
+                (v->node[v->self].info.phase != PHASE_DRAINING || v->keeps_keys) &&
+                view_holds(v, r->key, hash))) {
         return; /* no owner serves the key: this node will, or offers it to the one that does */
     } else if (v->node[primary].state == MEMBER_ALIVE && !node_takes_offers(&v->node[primary])) {
         /* it may have been deleted there */

@@ -1,0 +1,256 @@
+/*
+ * membership_stopped.c - tests nodes with data directories that stop and start one by one.
+ */
+#include "effort.h"
+#include "membership/membership_impl.h"
+#include "membership_net.h"
+
+TestSuite(membership_stopped, .init = setup, .fini = teardown);
+
+static void
+cluster_with_disks(int count, const char *replicas, const char *level, bool is_full)
+{
+    for (int i = 0; i < NODES; i++) {
+        set(i, "replicas", replicas);
+        set(i, "write_level", level);
+        set(i, "data_dir", "somewhere");
+        set(i, "rereplicate_after", "2s");
+        set(i, "remove_dead_after", "5s");
+        world.node[i].has_disk = true;
+        world.node[i].was_full = is_full;
+    }
+    world.refuses = true;
+    cluster(count);
+    set(0, "join", "somewhere");
+}
+
+static void
+stop_in_turn(int from, int to, usec_t apart)
+{
+    for (int i = from; i < to; i++) {
+        stop_cleanly(i, false);
+        pass(apart);
+    }
+}
+
+static void
+start_with_all_seeds(int i)
+{
+    start(i);
+    seeds(i, 0, NODES);
+}
+
+static void
+forget(int at, int node)
+{
+    struct membership_out out;
+
+    cr_assert(
+        zero(int, membership_remove_dead(world.node[at].control, id_of(node), world.now, &out)));
+    obey(at, &out);
+}
+
+/* -- places ------------------------------------------------------------------------------------ */
+
+Test(membership_stopped, full_cluster_keeps_its_ring_through_stops_and_starts_in_turn)
+{
+    static const struct {
+        const char *replicas, *level;
+        usec_t apart;
+        unsigned least;
+        const char *why;
+    } rows[] = {
+        { "2", "all", 10 * SEC, 5, "the pauses outlast rereplicate_after and remove_dead_after" },
+        { "2", "quorum", 0, 4, "only the first stop is a drain" },
+        { "2", "one", 0, 5, "the second stop leaves keys without a replica" },
+        { "3", "quorum", 10 * SEC, 5, "the second stop leaves keys without a quorum" },
+        { "4", "all", 0, 5, "the third stop leaves no majority" },
+        { "1", "one", 0, 4, "only the first node hands its keys over" },
+    };
+
+    for (size_t k = 0; k < effort(2, sizeof rows / sizeof *rows); k++) {
+        cluster_with_disks(5, rows[k].replicas, rows[k].level, true);
+        for (int i = 0; i < 4; i++) {
+            stop_in_turn(i, i + 1, rows[k].apart);
+            cr_assert(ge(uint, places(4), rows[k].least), "stop %d: %s", i, rows[k].why);
+        }
+        stop_in_turn(4, 5, 0);
+        for (int i = 4; i >= 0; i--) {
+            start_with_all_seeds(i);
+            pass(12 * SEC);
+            cr_assert(i > 2 || places(4) >= rows[k].least, "start %d: %s", i, rows[k].why);
+        }
+        agree(5, 5);
+        teardown();
+        setup();
+    }
+}
+
+Test(membership_stopped, cluster_with_room_shrinks_with_each_stop)
+{
+    cluster_with_disks(5, "2", "all", false);
+    stop_in_turn(0, 3, 0);
+    pass(10 * SEC);
+    agree(2, 2);
+}
+
+Test(membership_stopped, forgotten_nodes_lose_their_places_in_a_full_cluster)
+{
+    cluster_with_disks(5, "2", "all", true);
+    stop_in_turn(0, 2, SEC);
+    forget(4, 0);
+    forget(4, 1);
+    pass(2 * SEC);
+    agree(3, 3);
+}
+
+Test(membership_stopped, single_stopped_node_of_a_full_cluster_is_replaced_late, LONG_ONLY)
+{
+    cluster_with_disks(3, "2", "all", true);
+    stop_in_turn(0, 1, 700 * SEC);
+    agree(3, 2);
+    pass(60 * SEC);
+    agree(2, 2);
+}
+
+/* Its quorum keys would be refused if it kept its place. */
+Test(membership_stopped, stop_is_a_drain_again_after_another_node_has_started)
+{
+    cluster_with_disks(4, "2", "quorum", true);
+    stop_in_turn(0, 1, SEC);
+    start_with_all_seeds(4);
+    pass(5 * SEC);
+    stop_in_turn(1, 2, 0);
+    agree(3, 3);
+}
+
+/* -- the order of the returns ------------------------------------------------------------------ */
+
+Test(membership_stopped, early_node_serves_nothing_until_the_later_ones_are_back)
+{
+    static const struct {
+        const char *level, *why;
+    } rows[] = { { "all", "it has kept its place" }, { "quorum", "it has drained" } };
+
+    for (size_t k = 0; k < sizeof rows / sizeof *rows; k++) {
+        cluster_with_disks(3, "2", rows[k].level, false);
+        stop_in_turn(0, 1, 0);
+        stop(1);
+        stop(2);
+        start_with_all_seeds(0);
+        pass(200 * SEC);
+        cr_expect(not(serving(0)), "%s", rows[k].why);
+        cr_expect(eq(uint, world.node[0].noted[MEMBERSHIP_BEHIND], 1), "%s", rows[k].why);
+        stop_cleanly(0, false);
+        start_with_all_seeds(0);
+        pass(40 * SEC);
+        cr_expect(not(serving(0)), "it still knows after a restart: %s", rows[k].why);
+        start_with_all_seeds(1);
+        start_with_all_seeds(2);
+        pass(10 * SEC);
+        agree(3, 3);
+        teardown();
+        setup();
+    }
+}
+
+/* Only node 2 has the later values of the keys that it shares with node 0. */
+Test(membership_stopped, early_node_waits_for_the_last_replica_until_that_is_forgotten)
+{
+    cluster_with_disks(3, "2", "all", false);
+    stop_in_turn(0, 1, 0);
+    stop(1);
+    stop(2);
+    start_with_all_seeds(0);
+    start_with_all_seeds(1);
+    pass(60 * SEC);
+    cr_expect(serving(1) && !serving(0));
+    forget(0, 2);
+    pass(10 * SEC);
+    agree(2, 2);
+}
+
+Test(membership_stopped, lone_early_node_serves_once_the_others_are_forgotten)
+{
+    for (int drains = 0; drains < 2; drains++) {
+        cluster_with_disks(3, "2", drains ? "quorum" : "all", false);
+        stop_in_turn(0, 3, 0);
+        start_with_all_seeds(0);
+        pass(40 * SEC);
+        forget(0, 1);
+        pass(5 * SEC);
+        cr_expect(not(serving(0)), "drains: %d", drains);
+        forget(0, 2);
+        pass(5 * SEC);
+        cr_expect(serving(0), "drains: %d", drains);
+        teardown();
+        setup();
+    }
+}
+
+Test(membership_stopped, early_node_that_is_cut_off_during_its_resync_serves_nothing)
+{
+    cluster_with_disks(3, "2", "all", true);
+    stop_in_turn(0, 1, 0);
+    world.node[0].copies_late = true;
+    start_with_all_seeds(0);
+    pass(SEC);
+    partition("abb");
+    pass(30 * SEC);
+    cr_expect(not(serving(0)));
+    partition("");
+    world.node[0].copies_late = false;
+    pass(30 * SEC);
+    agree(3, 3);
+}
+
+/* The last stops were in a minority, so the voters' ring still names those nodes as primaries. */
+Test(membership_stopped, nodes_that_start_together_serve_in_the_reverse_order_of_their_stops)
+{
+    cluster_with_disks(5, "2", "all", true);
+    stop_in_turn(0, 5, 0);
+    for (int i = 0; i < 5; i++) {
+        start_with_all_seeds(i);
+    }
+    for (usec_t until = world.now + 20 * SEC; !serving(0); pass(MSEC)) {
+        cr_assert(lt(i64, world.now, until));
+        for (int i = 0; i < 4; i++) {
+            cr_assert(!view_is_serving(world.node[i].view) ||
+                          view_is_serving(world.node[i + 1].view),
+                      "node %d", i);
+        }
+    }
+    pass(SEC);
+    agree(5, 5);
+}
+
+Test(membership_stopped, early_node_does_not_wait_for_one_that_has_lost_its_files)
+{
+    cluster_with_disks(2, "2", "all", false);
+    stop_in_turn(0, 2, 0);
+    world.node[1].facts.len = world.node[1].votes.len = 0;
+    start_with_all_seeds(0);
+    start_with_all_seeds(1);
+    pass(15 * SEC);
+    agree(2, 2);
+}
+
+/* Node 0 has crashed before it saved the ring of its return. */
+Test(membership_stopped, nodes_that_each_take_the_other_for_the_later_one_do_not_wait_for_ever)
+{
+    struct buf early = { 0 };
+
+    cluster_with_disks(2, "2", "all", true);
+    stop_in_turn(0, 1, 0);
+    cr_assert(buf_add(&early, world.node[0].facts.ptr, world.node[0].facts.len));
+    start_with_all_seeds(0);
+    pass(5 * SEC);
+    stop_in_turn(1, 2, 0);
+    stop(0);
+    buf_free(&world.node[0].facts);
+    world.node[0].facts = early;
+    start_with_all_seeds(0);
+    start_with_all_seeds(1);
+    pass(80 * SEC);
+    agree(2, 2);
+}
