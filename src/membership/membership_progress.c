@@ -58,13 +58,3 @@ membership_progress_get(const struct node *n, struct membership_progress *ret)
     }
     ret->dropped_at = atomic_load_explicit(&n->dropped_at, memory_order_acquire); /* as of those */
 }
-
-uint64_t
-membership_progress_last_flush(struct node *n)
-{
-    uint64_t floor, later;
-    uint32_t at;
-
-    store_flush_state(n->store, &floor, &at, &later);
-    return at != 0 ? later : floor;
-}

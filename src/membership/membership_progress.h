@@ -8,5 +8,3 @@
 
 /* Any thread. */
 void membership_progress_get(const struct node *n, struct membership_progress *ret);
-/* Returns the version of the node's latest flush_all, even a delayed one, or 0. */
-uint64_t membership_progress_last_flush(struct node *n);

@@ -77,6 +77,19 @@ self_is_cut_off(const struct membership *c)
     return c->majority.state == MAJORITY_NO || !status_of(c)->has_majority;
 }
 
+/* True if this node takes its first ring of a cluster, and has so far been alone or isolated. */
+static bool
+self_is_newcomer(const struct membership *c, const struct vote_ring *was)
+{
+    uint64_t cluster = status_of(c)->ring.cluster;
+
+    if (was->generation != 0) {
+        return was->cluster != cluster && (was->rank <= 1 || c->self.search != SEARCH_DONE);
+    }
+    return c->self.phase == PHASE_JOINING && ring_plan_size(c->restore.saved.used) <= 1 &&
+           !consensus_is_founder(c->votes.consensus, cluster);
+}
+
 /* Uses a copy of these entries, with the changes. draft: 0 if they are the agreed ones. */
 static void
 ring_use(struct membership *c, const struct ring_entries *entries,
@@ -90,6 +103,9 @@ ring_use(struct membership *c, const struct ring_entries *entries,
         metric_add(c->metrics, M_MALLOC_FAILS, 1);
         membership_wake_by(c, now + USEC_PER_SEC);
         return;
+    }
+    if (c->node && c->self.weight > 0 && self_is_newcomer(c, was)) {
+        store_end_lone_life(c->node->store, ring_entries_find(entries, c->self.id) != NULL, now);
     }
     if (was->generation != 0 && was->cluster != status_of(c)->ring.cluster) {
         (void)membership_note_add(c, MEMBERSHIP_MERGED);

@@ -192,6 +192,7 @@ enum {
     PEER_STAYS = 64,       /* of OFFER: the sender accepts PEER_OFFER_VERIFY, and does not stop */
     PEER_PRIORITY = 64,    /* of RESYNC, with CAN_PRIORITY: only the keys at all and quorum */
     PEER_REST = 128,       /* of RESYNC, likewise: the sender has those, so versions suffice */
+    PEER_YIELDS = 128,     /* of OFFER: the records replace no value: STORE_LONE_YIELDS */
     PEER_COMPARE = 128,    /* with PEER_GAP: it has missed none, and is only asked to compare */
 };
 

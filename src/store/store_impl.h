@@ -293,6 +293,9 @@ struct store {
     struct store_flash *flash; /* stub.h; NULL: there is no flash file */
     struct prefault prefault;
     struct prefix_rules prefixes;
+    _Atomic unsigned lone;       /* enum store_lone */
+    _Atomic uint64_t lone_until; /* records up to this version yield */
+    uint64_t lone_cursor;
 };
 
 /* Judges an item that is not flushed. */

@@ -338,6 +338,21 @@ void store_learn_removal(struct store_ctx *c, const struct removal_note *note);
  * in removals of clearly lower versions. Any thread. */
 void store_none_away_at(struct store *s, uint64_t version);
 
+/* -- a node that was alone joins a cluster: lone_life.c; any thread, unless noted -------------- */
+
+enum store_lone {
+    STORE_LONE_FORGETS = 1, /* it still has its own flushes and removals, and must pass none on */
+    STORE_LONE_YIELDS = 2,  /* its values give way to any record, and their removal leaves no note */
+    STORE_LONE_LOGGED = 4,  /* its files would bring all that back; holds for one call longer */
+};
+
+/* Call before the node uses the cluster's ring. A former member is like the other side of a split,
+ * and forgets only its flushes and deleted prefixes. */
+void store_end_lone_life(struct store *s, bool was_member, usec_t now);
+/* Returns true while the ownership walk has to wait. are_marked: none is due. One thread. */
+bool store_step_lone_life(struct store_ctx *c, bool are_marked, unsigned budget);
+bool store_is_lone(struct store *s, unsigned stages);
+
 /* -- deletions by prefix: prefix_rules.h ------------------------------------------------------- */
 
 #define STORE_PREFIX_CURSOR_SHIFT 36

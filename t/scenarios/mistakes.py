@@ -21,7 +21,6 @@ from netns import private_address  # noqa: E402
 from server import Server, wait_until  # noqa: E402
 from warming import warm  # noqa: E402
 
-FLUSHED = "this node has run flush_all"
 
 
 def stores(server, key=b"k"):
@@ -61,27 +60,6 @@ def gateway_warns_of_its_clients():
             g.once(b"config get cluster\r\n")
             tap.ok(g.logs("turn its auto-discovery off"), "a client that discovers", g.stderr())
             tap.ok("whole cluster" not in g.stderr(), "chosen rights")
-
-
-def flushed_node_warns_before_it_joins():
-    """With seeds, and at a request."""
-    seed = "127.0.0.1:%d" % free_ports(1)[0]
-    with Node(0, "--join=" + seed, "--cluster-port=-1") as node:
-        tap.ok(node.logs("serving alone") and stores(node) and FLUSHED not in node.stderr(),
-               "no warning without a flush")
-        node.once(b"flush_all\r\n")
-        tap.ok(node.logs(FLUSHED), "a flush while it looks for its seeds", node.stderr())
-    with Cluster(1, join=None) as c, tempfile.TemporaryDirectory() as folder:
-        with Server("--data-dir", folder) as node:
-            stores(node)
-            node.once(b"flush_all\r\n")
-            stores(node)
-        with Node(1, "--data-dir", folder, "--join=" + c.seeds(None), "--cluster-port=-1") as node:
-            tap.ok(node.logs(FLUSHED), "the directory of a flushed node", node.stderr())
-    with Cluster(1, join=None) as c:
-        c.node(0).once(b"flush_all\r\n")
-        c.node(0).ctl("join", seed)
-        tap.ok(c.node(0).logs(FLUSHED), "a request to join", c.node(0).stderr())
 
 
 def join_on_a_terminal_can_be_cancelled():
@@ -231,7 +209,7 @@ def delayed_flush_of_a_tenant_applies_at_a_stop():
 
 
 if __name__ == "__main__":
-    tap.run([seed_without_a_port, gateway_warns_of_its_clients, flushed_node_warns_before_it_joins,
+    tap.run([seed_without_a_port, gateway_warns_of_its_clients,
              join_on_a_terminal_can_be_cancelled, reload_that_drops_the_cluster_key_warns,
              skipped_flash_file_starts_empty, flash_without_a_data_directory_warns,
              copied_votes_are_ignored, warm_from_follows_the_target,

@@ -56,16 +56,6 @@ seed_port_warn(const struct cluster_io *g)
     }
 }
 
-void
-cluster_io_warn_of_flush(struct cluster_io *g, uint64_t after)
-{
-    if (!g->has_told_flush && membership_progress_last_flush(g->config.node) > after) {
-        g->has_told_flush = true;
-        log_line(LOG_LEVEL_WARNING, "cluster: this node has run flush_all, which can remove older "
-                 "keys of a cluster that it joins; a node that starts without data avoids that");
-    }
-}
-
 /* Warns if a node with seeds is alone: the cluster may be partitioned. */
 static void
 alone_log(struct cluster_io *g)
@@ -451,10 +441,6 @@ cluster_io_resume(struct cluster_io *g, const struct last_run_files *files)
     cluster_io_recall(g, files->disk.ring);
     cluster_io_recall(g, files->memory.ring);
     cluster_io_recall(g, files->flash.ring);
-    g->resumed_flush = membership_progress_last_flush(g->config.node);
-    if (files->saves_votes && files->disk.ring.len == 0 && g->seeds != NULL) {
-        cluster_io_warn_of_flush(g, 0); /* the directory may be a standalone node's */
-    }
     if (wait > 0) {
         log_line(LOG_LEVEL_NOTICE, "cluster: waiting at most %lld s for the earlier members; reads "
                  "miss and writes fail meanwhile", (long long)(wait / USEC_PER_SEC));

@@ -213,7 +213,6 @@ join_take(struct cluster_io *g)
     }
     e = resolver_extend(g, &g->added, list, &d);
     if (!e) {
-        cluster_io_warn_of_flush(g, 0);
         e = resolver_extend(g, &g->requested, list, &d);
     }
     log_line(e ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
@@ -256,9 +255,6 @@ cluster_io_poll(struct cluster_io *g)
     forget_take(g);
     join_take(g);
     cluster_io_search(g);
-    if (g->is_alone && !g->has_met) {
-        cluster_io_warn_of_flush(g, g->resumed_flush);
-    }
     cluster_io_keys_obey(g);
     membership_progress_get(g->config.node, &work);
     if (memcmp(&work, &g->work, sizeof work) == 0) {

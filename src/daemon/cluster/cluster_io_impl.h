@@ -57,8 +57,6 @@ struct cluster_io {
     struct sync_log            sync_log;
     uint64_t                   ring_reported; /* digest of the ring last passed to config.facts() */
     bool                       is_up, leaves, has_left;
-    bool                       has_told_flush;
-    uint64_t                   resumed_flush; /* version of the flush_all in its files, or 0 */
     bool                       has_met; /* another member knows the address; it stays */
     bool                       is_alone; /* logged; no node has joined since */
     usec_t                     refresh_next; /* of seeds */
@@ -114,8 +112,6 @@ void cluster_io_on_event(struct ev_loop *ev, struct ev_async *w, int events);
  * seeds at a time, so dead ones would keep the node from a live one. */
 void cluster_io_plan_sweep(struct cluster_io *g, size_t seed_count);
 void cluster_io_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events);
-/* Warns once of a flush_all after this version.  Call when the node may join another cluster. */
-void cluster_io_warn_of_flush(struct cluster_io *g, uint64_t after);
 /* Starts to resolve seeds (seeds.h).  An empty list leaves *ret unchanged. */
 MUST_CHECK err_t cluster_io_resolve(struct cluster_io *g, const char *list, struct seeds **ret,
                                     struct err_detail *d);

@@ -254,7 +254,7 @@ snapshots_renew(struct snapshot_thread *all, bool last)
         all->config.dir->compresses = !all->config.dir->compresses;
         all->is_mixed = true;
     }
-    if (snapshots_have_old_dates(all) || all->is_mixed) {
+    if (snapshots_have_old_dates(all) || all->is_mixed || !wal_writer_is_complete(wal_writer)) {
         /* The segment before a snapshot stays.  Recovery reads it for records that have expired. */
         (void)wal_thread_rotate(all->config.writer, &lacks);
     }
@@ -325,7 +325,8 @@ snapshots_due(const struct snapshot_thread *all)
     usec_t now = clock_now();
 
     if (!wal_writer_is_complete(wal_thread_writer(all->config.writer))) {
-        return now >= all->retry || now >= all->retry_urgent;
+        return (now >= all->retry || now >= all->retry_urgent) &&
+               !store_is_lone(all->config.node->store, STORE_LONE_FORGETS | STORE_LONE_YIELDS);
     }
     return now >= all->retry &&
            (snapshots_unverified(all) != all->unverified_total ||

@@ -6,6 +6,7 @@
 #include "node/wal/record_convert.h"
 #include "node/wal/wal_buffer.h"
 #include "settings/settings.h"
+#include "store/store_replication.h"
 #include "store/store.h"
 #include "types/metrics.h"
 #include "types/tracepoints.h"
@@ -255,7 +256,7 @@ round_end(struct wal_writer *s)
         buf_free(&s->notes);
     }
     wal_errors_end(s);
-    if (missed > 0) {
+    if (store_is_lone(s->config.store, STORE_LONE_LOGGED) || missed > 0) {
         metric_add(s->config.metrics, M_JOURNAL_MISSED, (int64_t)missed);
         wal_errors_mark_gap(s);
     }

@@ -1,5 +1,6 @@
 #include "node/forward/cluster_walk.h"
 #include "base/hash.h"
+#include "cluster/isolation.h"
 #include "node/command/key_walk.h"
 #include "node/command/walk_step.h"
 #include "node/core/tenant.h"
@@ -98,7 +99,7 @@ view_is_usable(const struct view *v, enum walk_action action)
     if (action == WALK_LIST) {
         return serves && (!v->orphans || v->fallback);
     }
-    return serves && !v->minority;
+    return serves && !v->minority && !isolation_holds(v);
 }
 
 /* -- the course -------------------------------------------------------------------------------- */

@@ -1,4 +1,5 @@
 #include "node/forward/flush_all.h"
+#include "cluster/isolation.h"
 #include "node/command/execute.h"
 #include "node/core/client.h"
 #include "node/core/worker.h"
@@ -21,7 +22,7 @@ enum flush_round {
 /* What the dead members mean for a flush. */
 enum reach {
     REACH_ALL,      /* none is a primary; they get the flush when they resync */
-    REACH_SOON,     /* a failover is due */
+    REACH_SOON,     /* a failover is due, or this node has yet to find its cluster */
     REACH_PARTIAL,  /* with one replica there is none, and they may return with their old data */
     REACH_MINORITY,
 };
@@ -39,7 +40,7 @@ reach_of(const struct view *v)
         }
     }
     if (undecided == 0) {
-        return REACH_ALL;
+        return isolation_holds(v) ? REACH_SOON : REACH_ALL;
     }
     /* Either node of a cluster of two goes on alone, unless it has quorum keys. */
     bool is_smaller = alive < dead || (alive == dead && v->minority);

@@ -70,7 +70,10 @@ prefix_sync_step(struct peers *p)
     for (unsigned i = 0; changes != 0 && i < p->at_count; i++) {
         struct link *l = p->at[i];
 
+        /* A node outside both rings may be of another cluster. */
         if (!l || l->state != LINK_UP || l->prefixes_sent == changes ||
+            (!v->node[i].in_ring && !v->node[i].in_next) ||
+            store_is_lone(w->node->store, STORE_LONE_FORGETS) ||
             l->node % w->node->worker_count != w->index ||
             !member_can(&v->node[i].info, CAN_WALKS)) {
             continue;

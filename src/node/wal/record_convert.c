@@ -46,6 +46,8 @@ record_convert_page(struct store *s, usec_t now, uint64_t as_of)
 {
     struct peer_page page = { .now_ms = store_wall(s, now) / USEC_PER_MSEC, .as_of = as_of };
 
-    record_convert_flushes(s, &page.flushed, &page.flush_at, &page.flush_version);
+    if (!store_is_lone(s, STORE_LONE_FORGETS)) {
+        record_convert_flushes(s, &page.flushed, &page.flush_at, &page.flush_version);
+    }
     return page;
 }

@@ -138,7 +138,8 @@ txn_judge_new(const struct store_txn *t, struct store_record *r)
                           !meta_is_deletion(item_meta(t->raw)) &&
                           item_ext(t->raw, item_meta(t->raw)).touches > r->touches;
 
-        return have > r->version || is_touched ? STORE_OLDER : STORE_MERGED;
+        return (have > r->version || is_touched) && have > c->store->lone_until ? STORE_OLDER
+                                                                                : STORE_MERGED;
     }
     if (r->only_over) {
         tombstone_gc_note(c, t->hash, r->version, false);

@@ -140,6 +140,17 @@ prefix_rules_announce_locked(struct store *s, uint64_t version)
     STORE(s->asked, true);
 }
 
+void
+prefix_rules_clear_locked(struct store *s)
+{
+    for (unsigned i = 0; i < PREFIX_SHARDS; i++) {
+        STORE(s->prefixes.shard[i].count, 0);
+        STORE(s->prefixes.shard[i].sequence, LOAD(s->prefixes.shard[i].sequence) + 2);
+    }
+    prefix_scopes_clear_locked(&s->prefixes.scopes);
+    prefix_rules_publish_locked(s);
+}
+
 static void
 rule_copy(struct prefix_rule *to, const struct prefix_rule *from)
 {

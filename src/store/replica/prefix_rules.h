@@ -100,6 +100,8 @@ void prefix_rules_count(const struct store_ctx *c, const struct item *it);
 usec_t prefix_sweep_tick(struct store_ctx *c, unsigned budget);
 /* Sets store.dead_until after the flush floor has changed. flush_lock is held. */
 void prefix_rules_publish_locked(struct store *s);
+/* Forgets all rules and scopes; their dead items must be gone. Likewise. */
+void prefix_rules_clear_locked(struct store *s);
 /* Counts a change that kills records up to the version, and asks for its sweep. Likewise. */
 void prefix_rules_announce_locked(struct store *s, uint64_t version);
 /* True if the change with that number is not swept yet, or a node that is away may lack it. */

@@ -125,6 +125,28 @@ slot_is_needed(const struct store *s, uint32_t slot)
     return state->due != 0 || prefix_rules_is_needed(s, LOAD(all->number[slot]), state->stamp);
 }
 
+static void
+scope_clear(struct prefix_scope *scope)
+{
+    STORE(scope->version, 0);
+    STORE(scope->reuses, LOAD(scope->reuses) + 1);
+    STORE(scope->count, 0);
+    for (unsigned i = 0; i < 4; i++) {
+        STORE(scope->first_bytes[i], 0);
+        STORE(scope->lengths[i], 0);
+    }
+    scope->state = (struct scope_state){ 0 };
+}
+
+void
+prefix_scopes_clear_locked(struct prefix_scopes *all)
+{
+    for (uint32_t i = 0; i < LOAD(all->count); i++) {
+        scope_clear(all->scope[i]);
+    }
+    STORE(all->due, 0);
+}
+
 /* Gives up the oldest scope, but a needed one last. Returns PREFIX_SCOPES if it gives up the note
  * with that version instead. */
 static uint32_t
@@ -147,13 +169,7 @@ slot_reuse(struct store *s, uint64_t version)
         return PREFIX_SCOPES;
     }
     store_raise(&s->removals.forgotten, scope->state.flushed);
-    STORE(scope->version, 0);
-    STORE(scope->reuses, LOAD(scope->reuses) + 1);
-    STORE(scope->count, 0);
-    for (unsigned i = 0; i < 4; i++) {
-        STORE(scope->first_bytes[i], 0);
-        STORE(scope->lengths[i], 0);
-    }
+    scope_clear(scope);
     return victim;
 }
 
@@ -175,7 +191,7 @@ slot_new(struct store *s, const struct removal_note *note)
         STORE(all->count, slot + 1);
     }
     if (slot < PREFIX_SCOPES) {
-        all->scope[slot]->state = (struct scope_state){ .id = note->index };
+        all->scope[slot]->state.id = note->index;
     }
     return slot;
 }

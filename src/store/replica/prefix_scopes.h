@@ -32,6 +32,7 @@ struct prefix_scopes {
 };
 
 void prefix_scopes_fini(struct prefix_scopes *all);
+void prefix_scopes_clear_locked(struct prefix_scopes *all);
 /* Takes a note of kind SCOPE_ENTRY or SCOPE_FLUSH. Returns false if it is no news. */
 bool prefix_scopes_add_locked(struct store *s, const struct removal_note *note);
 /* Returns a scope that kills the key's record of this version, or NULL. It looks only at those that

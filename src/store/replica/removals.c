@@ -344,6 +344,25 @@ word_add(struct removals *r, const struct removal_note *word, uint64_t now)
 }
 
 void
+removals_clear(struct removals *r)
+{
+    for (struct removals_bucket *b = r->buckets; b < r->buckets + r->count; b++) {
+        spin_lock(&b->lock);
+        b->count = b->learned = 0;
+        for (unsigned i = 0; i < 2 * FILTERS; i++) {
+            if (b->filter[i % 2][i / 2].until != 0) {
+                filter_clear(r, b, i % 2, i / 2);
+            }
+        }
+        spin_unlock(&b->lock);
+    }
+    for (unsigned part = 0; part < STORE_PARTS; part++) {
+        r->newest[part] = r->floor[part] = 0;
+    }
+    r->forgotten = r->newest_word = 0;
+}
+
+void
 removals_add(struct removals *r, const struct removal_note *note, uint64_t now)
 {
     if (note->version == 0 || (r->count == 0 && note->kind != REMOVAL_NOTE_FLOOR)) {

@@ -54,6 +54,8 @@ bool removals_init(struct removals *r, uint64_t memory_bytes);
 /* A zeroed table is allowed. */
 void removals_fini(struct removals *r);
 
+/* Forgets all removals. */
+void removals_clear(struct removals *r);
 /* Takes a note; ignores one that is malformed.  now is the current version: a touch has no time
  * of its own, so it counts as that recent. */
 void removals_add(struct removals *r, const struct removal_note *note, uint64_t now);

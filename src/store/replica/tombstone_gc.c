@@ -41,7 +41,9 @@ removal_note(struct store_ctx *c, uint64_t hash, uint64_t version, uint16_t touc
         .kind = REMOVAL_NOTE_KEY, .touches = touches, .hash = hash, .version = version
     };
 
-    removals_add(&c->store->removals, &key, c->wall);
+    if (version > atomic_load_explicit(&c->store->lone_until, memory_order_relaxed)) {
+        removals_add(&c->store->removals, &key, c->wall);
+    }
 }
 
 void

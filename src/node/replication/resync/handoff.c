@@ -76,6 +76,7 @@ handoff_flush(struct link *l)
     f.flags |= v->node[v->self].info.phase != PHASE_DRAINING ? PEER_STAYS : 0;
     f.flags |= flush_was_missed(w) ? PEER_MISSED_FLUSH : 0;
     f.flags |= w->view->is_foreign ? PEER_FOREIGN : 0;
+    f.flags |= store_is_lone(w->node->store, STORE_LONE_YIELDS) ? PEER_YIELDS : 0;
     f.flags |= l->peers->offers->audits ? PEER_AUDIT : 0;
     f.body_len = r->len - PEER_HEADER;
     f.id = r->id;

@@ -227,6 +227,7 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
     struct worker *w = o->w;
     struct store_record here = record_convert_to_store(w->node->store, r, o->shift);
     uint64_t hash = store_hash(r->key);
+    struct store_hit hit;
 
     if (view_primary(w->view, r->key, hash) != w->view->self) {
         return PEER_OFFER_KEEP;
@@ -235,6 +236,10 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         return verdict_of_audit(w, hash);
     }
     handoff_revive(w, r->key, hash);
+    if ((o->frame->flags & PEER_YIELDS) &&
+        store_get(w->ctx, r->key, hash, STORE_PEEK | STORE_NO_VALUE, &hit) == STORE_HIT) {
+        return verdict_on_held(o, r->key, hash);
+    }
     if (r->version > store_version_limit(w->ctx)) {
         store_accept(w->node->store, r->version, w->now); /* it may be the only copy */
     }

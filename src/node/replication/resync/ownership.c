@@ -196,7 +196,8 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
     }
     s.marks =
         view_has_past(v) && atomic_load_explicit(&n->swept, memory_order_relaxed) < v->held_number;
-    if (s.marks && !ring_is_adopted(n, v)) {
+    if ((s.marks && !ring_is_adopted(n, v)) ||
+        store_step_lone_life(ctx, !view_has_past(v), budget)) {
         return true; /* the workers have been woken */
     }
     if (s.marks && walk->held_number != v->held_number) {

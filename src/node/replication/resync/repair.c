@@ -27,7 +27,8 @@ lag_until(const struct worker *w)
 {
     const struct view *v = w->view;
 
-    return v->lag != VIEW_LAG_NONE && v->sure_until > 0
+    return v->lag != VIEW_LAG_NONE && v->sure_until > 0 &&
+                   !store_is_lone(w->node->store, STORE_LONE_YIELDS)
                ? store_version_at(w->node->store, v->sure_until + VIEW_SURE_MARGIN)
                : 0;
 }

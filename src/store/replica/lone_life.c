@@ -1,0 +1,68 @@
+/*
+ * lone_life.c - keeps what a node did on its own from removing the keys of a cluster that it joins.
+ *
+ * Flushes and removals outrank all older records, wherever those were written. So a sweep removes
+ * what is dead, and the store then forgets why. Tested in t/unit/store/replica/lone_life.c.
+ */
+#include "store/store_impl.h"
+
+void
+store_end_lone_life(struct store *s, bool was_member, usec_t now)
+{
+    bool has_past = s->slab.with_pages != 0 || s->flush_version != 0 || s->prefixes.changes != 0;
+
+    for (unsigned part = 0; part < STORE_PARTS && !has_past; part++) {
+        has_past = store_newest_removal(s, part) != 0;
+    }
+    if (has_past) { /* the margin covers the workers that do not have the new ring yet */
+        s->lone_until = was_member ? 0 : store_version_at(s, now + USEC_PER_SEC);
+        s->lone = STORE_LONE_FORGETS | STORE_LONE_LOGGED | (was_member ? 0 : STORE_LONE_YIELDS);
+    }
+}
+
+/* A delayed flush is about to be forgotten, so it takes effect early. */
+static void
+record_sweep(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct store_ctx *c = arg;
+
+    (void)class_id;
+    if ((r->tombstone && r->version <= c->store->lone_until) || store_flush_due(c) != INT64_MAX) {
+        (void)store_drop_foreign(c, r->key, store_hash(r->key), r->version);
+    }
+}
+
+bool
+store_step_lone_life(struct store_ctx *c, bool are_marked, unsigned budget)
+{
+    const unsigned kinds = STORE_ANY | STORE_NO_VALUES | STORE_REMOVES_DEAD;
+    struct store *s = c->store;
+
+    if (are_marked && s->lone == (STORE_LONE_YIELDS | STORE_LONE_LOGGED) && !store_unverified(s)) {
+        s->lone_until = 0;
+        s->lone &= ~(unsigned)STORE_LONE_YIELDS;
+    } else if (!are_marked && (s->lone & STORE_LONE_FORGETS) &&
+               store_scan_kinds(c, &s->lone_cursor, budget, kinds, record_sweep, c)) {
+        spin_lock(&s->flush_lock);
+        s->floor = s->flush_version = s->lone_cursor = s->flush_at = 0;
+        prefix_rules_clear_locked(s);
+        stub_save_flush_locked(s);
+        spin_unlock(&s->flush_lock);
+        if (s->lone & STORE_LONE_YIELDS) {
+            removals_clear(&s->removals);
+        }
+        s->lone &= ~(unsigned)STORE_LONE_FORGETS;
+    }
+    return !are_marked && (s->lone & STORE_LONE_FORGETS);
+}
+
+bool
+store_is_lone(struct store *s, unsigned stages)
+{
+    unsigned stage = STORE_LONE_LOGGED;
+
+    if (stages != STORE_LONE_LOGGED) {
+        return (s->lone & stages) != 0;
+    }
+    return atomic_compare_exchange_strong(&s->lone, &stage, 0) || stage != 0;
+}

@@ -1,0 +1,130 @@
+#!/usr/bin/python3
+"""Nothing that a node did before it met a cluster costs that cluster a key."""
+
+import os
+import sys
+import tempfile
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import tap  # noqa: E402
+from cluster import Cluster, Node, free_ports, poll  # noqa: E402
+
+LEVELS = "--write-levels=all:=all,q:=quorum"
+
+
+def named(name, *levels):
+    return [f"{level}:{name}{n}".encode() for level in levels for n in range(40)]
+
+
+OURS, THEIRS = named("ours", "one", "all", "q"), named("theirs", "one", "all")
+
+
+def ask_all(node, line, keys):
+    with node.conn() as c:
+        c.send(b"".join(line % key for key in keys))
+        return [c.line() for _ in keys]
+
+
+def store(node, keys, value, ttl=0):
+    line = b"set %%s 0 %d %d\r\n%s\r\n" % (ttl, len(value), value)
+    assert poll(lambda: set(ask_all(node, line, keys)) == {b"STORED\r\n"})
+
+
+def lacking(node, keys, value):
+    """Returns the keys without a value of that length."""
+    replies = ask_all(node, b"mg %s s\r\n", keys)
+    return [key for key, reply in zip(keys, replies) if reply != b"HD s%d\r\n" % len(value)]
+
+
+def flush(node):
+    tap.is_(node.once(b"flush_all\r\n"), b"OK\r\n", "it flushes")
+
+
+def delete_prefixes(node):
+    for prefix in "one:", "all:", "q:":
+        tap.is_(node.ctl("delete", "--prefix", prefix)[0], 0, "it deletes " + prefix)
+
+
+def write_the_same_keys(node):
+    """A lone cluster node refuses those at quorum."""
+    for line, keys in ((b"set %s 0 0 1\r\nx\r\n", OURS), (b"delete %s\r\n", OURS[0::3]),
+                       (b"set %s 0 -1 1\r\nx\r\n", OURS[1::3])):
+        tap.ok(b"ERROR" not in ask_all(node, line, keys)[0], "it writes")
+
+
+def expect_all_keys(c, when, theirs=THEIRS):
+    c.agree()
+    c.rest()
+    for node in c.running():
+        poll(lambda node=node: not lacking(node, OURS, b"cluster"), 10)
+        tap.is_(lacking(node, OURS, b"cluster"), [], f"{when}: the cluster's keys at {node.index}")
+    tap.is_(lacking(c.node(0), theirs, b"alone"), [], when + ": the new node's own keys")
+
+
+def cluster(**settings):
+    return Cluster(3, "-t", "1", LEVELS, replicas=3, **settings)
+
+
+def node_without_join_is_told_to_join():
+    with cluster() as c:
+        store(c.node(0), OURS, b"cluster")
+        new = c.node(c.add(join=None))
+        flush(new)
+        delete_prefixes(new)
+        write_the_same_keys(new)
+        store(new, THEIRS, b"alone")
+        new.ctl("join", c.seeds(new.index))
+        expect_all_keys(c, "after the join")
+        flush(new)
+        tap.is_(lacking(c.node(0), OURS, b"cluster"), OURS, "as a member it flushes all nodes")
+
+
+def delayed_flush_ends_with_the_join():
+    with cluster() as c:
+        store(c.node(0), OURS, b"cluster")
+        new = c.node(c.add(join=None))
+        tap.is_(new.once(b"flush_all 15\r\n"), b"OK\r\n", "it plans a flush")
+        with new.conn() as conn:
+            due = int(conn.stats()["time"]) + 17
+        new.ctl("config", "set", "join=" + c.seeds(new.index))
+        c.agree()
+        with new.conn() as conn:
+            poll(lambda: int(conn.stats()["time"]) > due)
+        expect_all_keys(c, "after the delay", theirs=[])
+
+
+def isolated_node_refuses_to_flush_and_its_writes_yield():
+    with cluster() as c:
+        store(c.node(0), OURS, b"cluster")
+        new = c.node(c.add(join=f"127.0.0.1:{free_ports(1)[0]}", peer_timeout="1s"))
+        write_the_same_keys(new)
+        store(new, THEIRS, b"alone")
+        tap.ok(b"nothing was flushed" in new.once(b"flush_all\r\n"), "no flush")
+        tap.ok(new.ctl("delete", "--prefix", "all:")[0] != 0, "no deletion by prefix")
+        new.ctl("config", "set", "join=" + c.seeds(new.index))
+        expect_all_keys(c, "after the join")
+
+
+def standalone_directory_joins_and_restarts():
+    with tempfile.TemporaryDirectory() as folder, cluster() as c:
+        store(c.node(0), OURS, b"cluster")
+        with Node(0, "--data-dir", folder) as alone:
+            flush(alone)
+            delete_prefixes(alone)
+            write_the_same_keys(alone)
+            store(alone, THEIRS, b"alone")
+        index = c.add(data_dir=folder)
+        expect_all_keys(c, "after the join")
+        tap.ok(c.node(index).logs("a restart recovers all data again"), "its files are renewed")
+        c.kill(index)
+        c.restart(index, data_dir=folder)
+        expect_all_keys(c, "after a crash")
+        tap.ok(c.node(index).figure("confirmed_records") > 0, "it has used its files")
+
+
+if __name__ == "__main__":
+    tap.run([node_without_join_is_told_to_join, delayed_flush_ends_with_the_join,
+             isolated_node_refuses_to_flush_and_its_writes_yield,
+             standalone_directory_joins_and_restarts])
