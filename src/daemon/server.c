@@ -235,6 +235,7 @@ server_new_node(struct server *srv, struct err_detail *d)
         .commit = build_info_get()->commit,
         .build_id = build_info_get()->id,
         .reserved_fds = PROCESS_RESERVED_FDS(s->net.threads),
+        .relays_max = server_gateway_links_max(s) / 2, /* two descriptors each */
         .cpu = clock_cpu,
         .clock = clock_now,
         .clock_step = clock_step,

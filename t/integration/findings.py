@@ -492,6 +492,21 @@ def zones():
         shows(node, gone="sites_without_disk sites_never_replace")
 
 
+def small_witness():
+    """Two nodes of 32 threads have 64 links, and 200 descriptors are enough for 44."""
+    with Cluster(2, "-t", "32", zone="z%d", **NAMED) as c:
+        c.args = ("-c", "24")
+        witness = c.add(witness="yes", zone="third")
+        c.agree()
+        shows(c.node(0), gone="witness_too_small")
+        c.kill(witness)
+        c.under[witness] = ("prlimit", "--nofile=200")
+        if os.geteuid() == 0:
+            c.under[witness] += ("setpriv", "--bounding-set=-sys_resource")
+        c.restart(witness, witness="yes", zone="third")
+        shows(c.node(0), "witness_too_small")
+
+
 def changes():
     with Cluster(3, rereplicate_after="1h", **NAMED) as c:
         node = c.node(0)
@@ -520,7 +535,7 @@ if __name__ == "__main__":
                      logins, changes, seeds, memory_and_connections, encryption, pools_and_prefixes,
                      disk, gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit,
                      sole_seed, run_without_a_marker, authorities, suspicion, narrowed_tenant,
-                     rotation, early_start],
+                     rotation, early_start, small_witness],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")

@@ -12,18 +12,18 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define BUFFER_BYTES (32u << 10)
+#define COPY_BYTES   (32u << 10)
+#define REQUESTS_MAX 1024u /* that wait for one worker */
 #define IDLE_SECONDS 60. /* a link sends pings much more often */
 #define LOG_EVERY    (10 * USEC_PER_SEC)
 
-/* One of the two sockets, and the bytes that wait to be sent on it. */
+/* One of the two sockets. */
 struct side {
     struct relay_conn *conn;
     struct side *other;
     int fd; /* -1: not connected yet */
     struct ev_io io;
-    size_t sent, len;
-    char bytes[BUFFER_BYTES];
+    bool is_full; /* bytes for it wait in the other socket */
 };
 
 struct relay_conn {
@@ -65,7 +65,7 @@ conn_end(struct relay_conn *c, bool resets)
         at = &(*at)->next;
     }
     *at = c->next;
-    r->count--;
+    r->worker->node->relayed--;
     connect_cancel(&c->connect);
     ev_timer_stop(r->loop->ev, &c->idle);
     side_close(&c->caller, r->loop, resets);
@@ -97,18 +97,12 @@ conn_on_idle(struct ev_loop *ev, struct ev_timer *w, int events)
 
 /* -- copying ----------------------------------------------------------------------------------- */
 
-static bool
-error_is_transient(void)
-{
-    return errno == EAGAIN || errno == EINTR;
-}
-
-/* Reads only while the other side has nothing left to send. */
+/* Reads only while the other side takes bytes. */
 static void
 side_watch(struct side *s)
 {
     struct ev_loop *ev = s->conn->all->loop->ev;
-    int events = (s->other->len == 0 ? EV_READ : 0) | (s->len > 0 ? EV_WRITE : 0);
+    int events = (s->other->is_full ? 0 : EV_READ) | (s->is_full ? EV_WRITE : 0);
 
     if (ev_is_active(&s->io) && (s->io.events & (EV_READ | EV_WRITE)) == events) {
         return;
@@ -120,43 +114,26 @@ side_watch(struct side *s)
     }
 }
 
-/* Returns false if the socket has failed. */
-static bool
-side_send(struct side *s)
-{
-    ssize_t n = send(s->fd, s->bytes + s->sent, s->len - s->sent, MSG_NOSIGNAL);
-
-    if (n < 0) {
-        return error_is_transient();
-    }
-    s->conn->has_copied = true;
-    s->sent += (size_t)n;
-    if (s->sent == s->len) {
-        s->sent = s->len = 0;
-    }
-    return true;
-}
-
+/* Consumes only the bytes that the other socket has taken, so a connection needs no buffer. */
 static void
 side_on_ready(struct ev_loop *ev, struct ev_io *w, int events)
 {
     struct side *s = w->data, *to = s->other;
-    bool works = (events & EV_WRITE) == 0 || s->len == 0 || side_send(s);
+    char bytes[COPY_BYTES];
 
     (void)ev;
-    if (works && (events & EV_READ) != 0 && to->len == 0) {
-        ssize_t n = recv(s->fd, to->bytes, sizeof to->bytes, 0);
+    s->is_full &= (events & EV_WRITE) == 0;
+    if ((events & EV_READ) != 0) {
+        ssize_t got = recv(s->fd, bytes, sizeof bytes, MSG_PEEK);
+        ssize_t sent = got > 0 ? send(to->fd, bytes, (size_t)got, MSG_NOSIGNAL) : got;
 
-        if (n == 0) {
-            conn_end(s->conn, false);
+        if (got == 0 || (sent < 0 && errno != EAGAIN && errno != EINTR) ||
+            (sent > 0 && recv(s->fd, bytes, (size_t)sent, MSG_TRUNC) != sent)) {
+            conn_end(s->conn, got != 0);
             return;
         }
-        to->len = n > 0 ? (size_t)n : 0;
-        works = n > 0 ? side_send(to) : error_is_transient();
-    }
-    if (!works) {
-        conn_end(s->conn, true);
-        return;
+        s->conn->has_copied |= sent > 0;
+        to->is_full = sent < got;
     }
     side_watch(s);
     side_watch(to);
@@ -193,14 +170,14 @@ conn_on_connected(void *arg, int fd, int error)
 }
 
 static bool
-relay_has_room(struct relay *r)
+relay_has_room(struct relay *r, bool is_tenant)
 {
-    if (r->count == RELAY_MAX && r->loop->now >= r->log_next) {
-        r->log_next = r->loop->now + LOG_EVERY;
-        log_line(LOG_LEVEL_WARNING, "links: worker %u relays %u connections; refusing more",
-                 r->worker->index, r->count);
+    unsigned count = r->worker->node->relayed, most = r->worker->node->facts.relays_max;
+
+    if (count >= most && loop_is_due(r->loop, &r->log_next, LOG_EVERY)) {
+        log_line(LOG_LEVEL_WARNING, "links: this node relays %u connections; refusing more", count);
     }
-    return r->count < RELAY_MAX;
+    return count < (is_tenant ? most / 2 : most);
 }
 
 static void
@@ -211,14 +188,14 @@ relay_on_request(void *arg, void *message)
     struct addr to;
 
     if (!link_route_find_target(r->worker->peers, c->target, r->loop->now, &to) ||
-        (c->is_tenant && r->count >= RELAY_MAX / 2) || !relay_has_room(r) ||
+        !relay_has_room(r, c->is_tenant) ||
         connect_start(&c->connect, r->loop, &to, LINK_IO_CALL_TIMEOUT, conn_on_connected, c) != 0) {
         conn_refuse(c);
         return;
     }
     c->next = r->first;
     r->first = c;
-    r->count++;
+    r->worker->node->relayed++;
     ev_timer_init(&c->idle, conn_on_idle, IDLE_SECONDS, IDLE_SECONDS);
     c->idle.data = c;
     ev_timer_start(r->loop->ev, &c->idle);
@@ -227,12 +204,8 @@ relay_on_request(void *arg, void *message)
 err_t
 relay_init(struct relay *r, const struct worker *worker, struct loop *loop)
 {
-    r->worker = worker;
-    r->loop = loop;
-    r->first = NULL;
-    r->count = 0;
-    r->log_next = 0;
-    return mailbox_init(&r->requests, loop, RELAY_MAX, relay_on_request, r);
+    *r = (struct relay){ .worker = worker, .loop = loop };
+    return mailbox_init(&r->requests, loop, REQUESTS_MAX, relay_on_request, r);
 }
 
 void

@@ -13,8 +13,6 @@
 #include "net/mailbox.h"
 #include "types/cluster.h"
 
-#define RELAY_MAX 64u /* connections of one worker; further ones are closed */
-
 struct relay_conn;
 struct worker;
 
@@ -23,7 +21,6 @@ struct relay {
     const struct worker *worker; /* not owned */
     struct loop *loop;           /* not owned */
     struct relay_conn *first;
-    unsigned count;
     usec_t log_next;
 };
 

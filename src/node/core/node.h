@@ -70,6 +70,7 @@ struct process_info {
     const char *commit, *build_id; /* NULL: unknown */
     struct crash_times crashes;   /* of its predecessors; set before the workers start */
     unsigned    reserved_fds;
+    unsigned    relays_max;       /* connections that it relays at once, by its descriptors */
     bool        in_file;          /* items are in a memory file: see store_restart() */
     bool        is_warm;          /* that file had items at the start */
     int         memory_file;      /* its descriptor; must stay open */
@@ -168,6 +169,7 @@ struct node {
     struct heartbeat      heartbeat;
     struct node_gaps      gaps;
     struct slow_nodes     slow;
+    _Atomic unsigned relayed; /* connections: daemon/peer/relay.h */
     _Atomic bool failover_is_near; /* its data links fail: node/peer/link_route.h */
     struct buffer_budget  buffers;
     _Atomic int           request;    /* enum node_request */

@@ -83,6 +83,32 @@ guard_check(struct finding_list *l, const struct worker *w, unsigned guard, cons
     l->node = self;
 }
 
+/* Each worker of a node or gateway has a link to each node of the other zones. */
+static void
+witness_check(struct finding_list *l, const struct worker *w)
+{
+    const struct view_node *first = w->view->node, *end = first + w->view->count;
+    unsigned links = 0;
+    struct gateway_row g;
+
+    for (const struct view_node *to = first; to < end; to++) {
+        bool is_called = to->state < MEMBER_DEAD && to->info.weight > 0;
+
+        for (const struct view_node *n = first; is_called && n < end; n++) {
+            bool calls = n->state < MEMBER_DEAD && n->info.weight > 0;
+
+            links += calls && strcmp(n->info.zone, to->info.zone) != 0 ? n->info.workers : 0u;
+        }
+        for (size_t at = 0; is_called && gateway_table_next(w->node->gateways, &at, &g);) {
+            links += strcmp(g.report.zone, to->info.zone) != 0 ? g.report.workers : 0u;
+        }
+    }
+    if (links > w->node->facts.relays_max) {
+        finding_list_add(l, FINDING_witness_too_small, links, "%u\t%u", w->node->facts.relays_max,
+                         links);
+    }
+}
+
 static void
 authorities_check(struct finding_list *l, const struct worker *w)
 {
@@ -139,6 +165,9 @@ setup_findings_add(struct finding_list *l, const struct worker *w, size_t first_
         guard_check(l, w, GUARD_LOGIN, "login");
         guard_check(l, w, GUARD_TLS, "TLS");
         guard_check(l, w, GUARD_CERTS, "certificate");
+        if (w->node->settings->cluster.witness) {
+            witness_check(l, w);
+        }
     }
     if (settings_holds_keys(w->node->settings)) {
         storage_check(l, w, first_limit);

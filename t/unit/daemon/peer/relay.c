@@ -13,10 +13,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define TARGET 7u
+#define TARGET     7u
+#define RELAYS_MAX 200u
 
 static struct loop loop;
-static struct worker worker;
+static struct node node = { .facts.relays_max = RELAYS_MAX };
+static struct worker worker = { .node = &node };
 static struct relay relay;
 static struct addr target;
 static int listening;
@@ -48,7 +50,7 @@ setup(void)
 
     listening = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
     cr_assert(zero(int, bind(listening, (struct sockaddr *)&sa, sizeof sa)));
-    cr_assert(zero(int, listen(listening, 2 * RELAY_MAX)));
+    cr_assert(zero(int, listen(listening, 2 * RELAYS_MAX)));
     cr_assert(zero(int, getsockname(listening, (struct sockaddr *)&sa, &len)));
     target = (struct addr){ .ip = { ADDR_V4(127, 0, 0, 1) }, .port = ntohs(sa.sin_port) };
     cr_assert(eq(int, loop_init(&loop), ERR_OK));
@@ -149,7 +151,7 @@ Test(relay, full_direction_does_not_block_the_other_and_loses_no_byte)
     drain(callee, out);
     close(callee);
     cr_expect(zero(i64, receive(caller, &byte, 1)));
-    cr_expect(zero(uint, relay.count));
+    cr_expect(zero(uint, node.relayed));
 }
 
 Test(relay, reset_of_the_caller_resets_the_target)
@@ -175,9 +177,9 @@ Test(relay, connection_beyond_the_limit_is_refused)
 {
     char byte;
 
-    for (unsigned i = 0; i < RELAY_MAX; i++) {
+    for (unsigned i = 0; i < RELAYS_MAX; i++) {
         (void)call(TARGET);
     }
     cr_expect(zero(i64, receive(call(TARGET), &byte, 1)));
-    cr_expect(eq(uint, relay.count, RELAY_MAX));
+    cr_expect(eq(uint, node.relayed, RELAYS_MAX));
 }
