@@ -18,8 +18,9 @@ struct store;
 /* Puts a table in force; NULL: none. Stores the pointer; it must outlive the store. If the prefixes
  * have changed, store_tick() counts the items again. No key may be locked by the caller. */
 void store_set_pools(struct store *s, const struct pools *table);
-/* Sets this node's part of all records in the cluster, of POOLS_WHOLE. It starts as the whole. */
-void store_set_pools_part(struct store *s, uint32_t part);
+/* Sets this node's part of all records in the cluster, of POOLS_WHOLE. It starts as the whole.
+ * All limits are multiplied by growth, for the records that it has in place of absent members. */
+void store_set_pools_part(struct store *s, uint32_t part, float growth);
 
 struct store_pool_stats {
     uint64_t items;        /* as curr_items counts them */

@@ -307,6 +307,15 @@ def pools_and_prefixes():
         shows(node, gone="pool_too_small memory_uneven")
 
 
+def reserves_that_cannot_grow():
+    pools = path("sessions prefix=s: level=all reserve=80%\n")
+    with Cluster(3, "-m", 16, pools_file=pools, **NAMED) as c:
+        fill(c.node(0), b"s:", 500)
+        shows(c.node(0), gone="reserves_at_risk")
+        fill(c.node(0), b"s:", 300)
+        shows(c.node(0), "reserves_at_risk")
+
+
 def encryption():
     stem, keys = path(), new_keys()
     for index in "01":
@@ -535,7 +544,7 @@ if __name__ == "__main__":
                      logins, changes, seeds, memory_and_connections, encryption, pools_and_prefixes,
                      disk, gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit,
                      sole_seed, run_without_a_marker, authorities, suspicion, narrowed_tenant,
-                     rotation, early_start, small_witness],
+                     rotation, early_start, small_witness, reserves_that_cannot_grow],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")

@@ -121,7 +121,8 @@ def standalone_directory_joins_and_restarts():
         c.kill(index)
         c.restart(index, data_dir=folder)
         expect_all_keys(c, "after a crash")
-        tap.ok(c.node(index).figure("confirmed_records") > 0, "it has used its files")
+        with c.conn(index) as conn:
+            tap.ok(int(conn.stats(b"persist")["recovered_records"]) > 0, "it has used its files")
 
 
 if __name__ == "__main__":

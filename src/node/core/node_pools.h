@@ -14,6 +14,7 @@ struct node;
 /* Part of struct node. Zeroed: ready. */
 struct node_pools {
     struct node_pools_table *tables;
+    _Atomic float loss_growth; /* of its records, if the worst node or zone is lost; 0: unknown */
     _Atomic(const struct pools *) asked; /* of this node's file; they may not be in force */
     _Atomic(struct pool_counts *) base; /* the sums when each id got its name; NULL: no table yet */
 };

@@ -7,9 +7,12 @@
 #include "node/stats/login_findings.h"
 #include "settings/pools_warning.h"
 #include "settings/write_level.h"
+#include "store/store_pools.h"
 #include "types/member_level.h"
 
 #include <stdio.h>
+
+#define RESERVED_MAX 0.85f /* of a node; the rest is for the hash table, and for other keys */
 
 static void
 rights_check(struct finding_list *l, const struct worker *w)
@@ -129,6 +132,23 @@ authorities_check(struct finding_list *l, const struct worker *w)
 }
 
 static void
+reserves_check(struct finding_list *l, const struct node *n)
+{
+    const struct live_map_shape *file = n->flash != NULL ? &n->flash->map->shape : NULL;
+    uint64_t room = SETTINGS_LIVE(n->settings->store.memory_limit), used = 0;
+
+    for (unsigned id = 0; n->pools.loss_growth > 1 && id < POOLS_IDS; id++) {
+        struct store_pool_stats p = store_pool_stats(n->store, id);
+        uint64_t bytes = p.memory_bytes + p.flash_bytes;
+
+        used += bytes < p.reserve_bytes ? bytes : p.reserve_bytes;
+    }
+    room += file != NULL ? (uint64_t)file->regions * file->region_bytes : 0;
+    finding_list_add_if(l, FINDING_reserves_at_risk,
+                        (float)used * n->pools.loss_growth > RESERVED_MAX * (float)room);
+}
+
+static void
 storage_check(struct finding_list *l, const struct worker *w, size_t first_limit)
 {
     const struct node *n = w->node;
@@ -171,6 +191,7 @@ setup_findings_add(struct finding_list *l, const struct worker *w, size_t first_
     }
     if (settings_holds_keys(w->node->settings)) {
         storage_check(l, w, first_limit);
+        reserves_check(l, w->node);
     }
     /* The warnings about encryption have findings of their own. */
     for (unsigned i = 0; i < sizeof c->warning / sizeof *c->warning; i++) {

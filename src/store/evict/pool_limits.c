@@ -93,6 +93,15 @@ tier_reserve(const struct pool_book *b, struct tier t, struct pool_size size)
     return share_of(t.whole, size.share) + lesser(size_here(b, size), t.size_max);
 }
 
+/* Grown reserves may add up to more than the node: they protect only what is stored. */
+static struct pool_limit
+limit_grow(const struct pool_book *b, struct pool_limit l)
+{
+    return (struct pool_limit){ .memory = l.memory + (int64_t)((float)l.memory * b->extra),
+                                .flash = l.flash + (int64_t)((float)l.flash * b->extra),
+                                .total = l.total + (int64_t)((float)l.total * b->extra) };
+}
+
 static void
 limits_set_locked(struct store *s)
 {
@@ -116,6 +125,8 @@ limits_set_locked(struct store *s)
         a->is_cut = a->reserve.total < asked;
         a->max.memory = size_here(b, p->max) + share_of(memory.bytes, p->max.share);
         a->max.total = a->max.memory + share_of(flash.bytes, p->max.share);
+        a->reserve = limit_grow(b, a->reserve);
+        a->max = limit_grow(b, a->max);
         a->initials = id == POOLS_DEFAULT ? UINT64_MAX : 0;
     }
     for (unsigned i = 0; i < b->table->prefix_count; i++) {
@@ -369,9 +380,10 @@ pool_limits_tick(struct store_ctx *c)
 /* -- interface --------------------------------------------------------------------------------- */
 
 void
-store_set_pools_part(struct store *s, uint32_t part)
+store_set_pools_part(struct store *s, uint32_t part, float growth)
 {
     spin_lock(&s->pools->lock);
+    s->pools->extra = growth - 1;
     s->pools->part = part;
     pool_limits_renew_locked(s);
     spin_unlock(&s->pools->lock);

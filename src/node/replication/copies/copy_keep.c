@@ -4,6 +4,7 @@
 #include "store/store_pools.h"
 #include "store/store_replication.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 #define QUESTIONS_MAX 16384u /* a further copy stays, and is asked about at its next turn */
@@ -19,7 +20,7 @@ struct copy_keep {
     _Atomic bool has_lost; /* a copy, while it did not serve, */
     uint64_t round;        /* ... since this resync began */
     bool has_repeated;     /* a resync for that reason, since it last served */
-    uint64_t rings[2];     /* ids of those that gave the part of the pools */
+    uint64_t rings;          /* digest of those that gave the part of the pools */
     float share;           /* average of copy_keep_set_share() */
     struct copy_keep_question question[QUESTIONS_MAX];
 };
@@ -86,39 +87,76 @@ copy_stays(void *arg, struct slice key, uint64_t hash, bool is_evicted)
     return stays;
 }
 
-/* Returns this node's part of all records on a ring, of POOLS_WHOLE. */
-static uint32_t
-ring_part(const struct ring *r, uint16_t self)
+/* Returns this node's part of all keys on a ring, and in *ret_copies the owners of a key. */
+static float
+ring_part(const struct ring *r, uint16_t self, unsigned *ret_copies)
 {
-    uint32_t step = ring_placement(r) == RING_NATIVE ? 1 : UINT32_MAX / CLUSTER_PARTITIONS;
+    uint32_t step = r && ring_placement(r) == RING_NATIVE ? 1 : UINT32_MAX / CLUSTER_PARTITIONS;
     uint16_t owner[CLUSTER_OWNERS_MAX];
-    uint64_t own = 0, all = 0;
+    unsigned own = 0;
 
-    for (uint32_t i = 0; i < CLUSTER_PARTITIONS && ring_points(r) > 0; i++) {
-        for (unsigned n = ring_owners_at(r, i * step, owner); n-- > 0; all++) {
+    for (uint32_t i = 0; i < CLUSTER_PARTITIONS && r && ring_points(r) > 0; i++) {
+        for (unsigned n = *ret_copies = ring_owners_at(r, i * step, owner); n-- > 0;) {
             own += owner[n] == self;
         }
     }
-    return all > 0 ? (uint32_t)(own * POOLS_WHOLE / all) : 0;
+    return (float)own / CLUSTER_PARTITIONS;
 }
 
-/* A node outside the rings keeps its last part, for the records that it still has. */
-static void
-pools_part_follow(struct node *n, const struct view *v)
+/* The same on a ring of all members, even dead ones. With `lost`: on the next ring without that
+ * node, and without its zone if this node is in another. */
+static float
+members_part(const struct view *v, const struct member_info *lost, unsigned *ret_copies)
+{
+    struct ring_node *all = calloc(v->count, sizeof *all);
+    bool is_zone = lost && strcmp(lost->zone, v->node[v->self].info.zone) != 0;
+    size_t count = 0;
+
+    for (uint16_t i = 0; all && i < v->count; i++) {
+        const struct member_info *m = &v->node[i].info;
+
+        if (lost ? v->node[i].in_next && m != lost && !(is_zone && !strcmp(m->zone, lost->zone))
+                 : !v->node[i].is_superseded && v->node[i].state != MEMBER_LEFT) {
+            all[count++] =
+                (struct ring_node){ m->id, m->host, m->client_port, m->weight, m->zone, i };
+        }
+    }
+    struct ring *r = ring_new(v->placement, v->replicas, all, count);
+    float part = ring_part(r, v->self, ret_copies);
+
+    ring_free(r);
+    free(all);
+    return part;
+}
+
+void
+copy_keep_follow_pools(struct node *n, const struct view *v)
 {
     const struct pools *pools = settings_pools(n->settings);
-    uint64_t *rings = n->kept->rings;
+    const struct member_info *lost[2] = { NULL }; /* the largest in this zone, and in the others */
+    uint64_t rings = v->ring_id + 3 * v->next_ring_id + v->count;
+    unsigned copies = 1;
 
-    if (pools == NULL || !pools->has_sizes || v == NULL || v->is_gateway ||
-        (rings[0] == v->ring_id && rings[1] == v->next_ring_id)) {
+    for (const struct view_node *m = v->node; m < v->node + v->count; m++) {
+        const struct member_info **at = &lost[!!strcmp(m->info.zone, v->node[v->self].info.zone)];
+
+        rings += m->is_superseded || m->state == MEMBER_LEFT;
+        if (m->in_next && m != &v->node[v->self] && (!*at || m->info.weight > (*at)->weight)) {
+            *at = &m->info;
+        }
+    }
+    if (pools == NULL || !pools->has_sizes || n->kept->rings == rings) {
         return;
     }
-    uint32_t now = ring_part(v->ring, v->self), next = ring_part(v->next, v->self);
+    float now = fmaxf(ring_part(v->ring, v->self, &copies), ring_part(v->next, v->self, &copies));
+    float worst = fmaxf(members_part(v, lost[0], &copies), members_part(v, lost[1], &copies));
+    float whole = members_part(v, NULL, &copies);
 
-    rings[0] = v->ring_id;
-    rings[1] = v->next_ring_id;
-    if (now > 0 || next > 0) {
-        store_set_pools_part(n->store, now > next ? now : next);
+    n->kept->rings = rings;
+    if (now > 0 && whole > 0) { /* else it keeps its last part, for the records that it still has */
+        store_set_pools_part(n->store, (uint32_t)(whole * POOLS_WHOLE) / copies,
+                             fmaxf(now / whole, 1));
+        n->pools.loss_growth = worst / now;
     }
 }
 
@@ -136,7 +174,6 @@ copy_keep_attach(const struct worker *w, const struct view *v)
     n->kept->view = v;
     spin_unlock(&n->kept->lock);
     store_set_keeper(n->store, applies ? copy_stays : NULL, n);
-    pools_part_follow(n, v);
 }
 
 bool

@@ -34,9 +34,10 @@ enum copy_keep_room { COPY_KEEP_ENOUGH, COPY_KEEP_LITTLE, COPY_KEEP_NONE };
 struct copy_keep *copy_keep_new(void);
 
 /* Call with each new view of a worker, with NULL when it ends, and when write levels may have
- * changed. All threads use the first worker's view; it must be valid until the next call.
- * Also tells the store its part of the sizes of pools. */
+ * changed. All threads use the first worker's view; it must be valid until the next call. */
 void copy_keep_attach(const struct worker *w, const struct view *v);
+/* Tells the store its part of the pools. v has this node. The maintenance thread. */
+void copy_keep_follow_pools(struct node *n, const struct view *v);
 /* True if this node is the key's primary in that view, or has none. Any thread. */
 bool copy_keep_is_primary(void *node, struct slice key);
 /* Asks for a further resync if the node has evicted copies before it served. Outdated records may

@@ -1,4 +1,5 @@
 #include "node/replication/resync/ownership.h"
+#include "node/replication/copies/copy_keep.h"
 #include "node/replication/copies/copy_role.h"
 #include "node/replication/missed_writes.h"
 #include "settings/write_level.h"
@@ -194,6 +195,7 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
     if (v->self == VIEW_NO_NODE || v->node[v->self].info.phase == PHASE_JOINING) {
         return more;
     }
+    copy_keep_follow_pools(n, v);
     s.marks =
         view_has_past(v) && atomic_load_explicit(&n->swept, memory_order_relaxed) < v->held_number;
     if ((s.marks && !ring_is_adopted(n, v)) ||

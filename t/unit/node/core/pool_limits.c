@@ -150,7 +150,7 @@ Test(pool_limits, sizes_follow_the_part_of_the_node_and_the_largest_are_cut)
     cr_expect_eq(engine_pool(&e, "b").reserve_bytes, 1 << 20);
     cr_expect_eq(engine_pool(&e, "c").reserve_bytes, limit * 4 / 10 - (1 << 20));
     cr_expect(engine_pool(&e, "c").is_reserve_cut && !engine_pool(&e, "b").is_reserve_cut);
-    store_set_pools_part(e.store, POOLS_WHOLE / 4);
+    store_set_pools_part(e.store, POOLS_WHOLE / 4, 1);
     cr_expect_eq(engine_pool(&e, "b").max_bytes, 1 << 19);
     cr_expect_eq(engine_pool(&e, "c").reserve_bytes, 2 << 20);
     engine_pools_fini(&e);
