@@ -83,11 +83,10 @@ self_is_newcomer(const struct membership *c, const struct vote_ring *was)
 {
     uint64_t cluster = status_of(c)->ring.cluster;
 
-    if (was->generation != 0) {
-        return was->cluster != cluster && (was->rank <= 1 || c->self.search != SEARCH_DONE);
-    }
-    return c->self.phase == PHASE_JOINING && ring_plan_size(c->restore.saved.used) <= 1 &&
-           !consensus_is_founder(c->votes.consensus, cluster);
+    return was->generation != 0
+               ? was->cluster != cluster && (was->rank <= 1 || c->self.search != SEARCH_DONE)
+               : c->self.phase == PHASE_JOINING && ring_plan_size(c->restore.saved.used) <= 1 &&
+                     !consensus_is_founder(c->votes.consensus, cluster);
 }
 
 /* Uses a copy of these entries, with the changes. draft: 0 if they are the agreed ones. */

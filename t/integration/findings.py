@@ -507,13 +507,13 @@ def small_witness():
         c.args = ("-c", "24")
         witness = c.add(witness="yes", zone="third")
         c.agree()
-        shows(c.node(0), gone="witness_too_small")
+        shows(c.node(witness), gone="witness_too_small")
         c.kill(witness)
         c.under[witness] = ("prlimit", "--nofile=200")
         if os.geteuid() == 0:
             c.under[witness] += ("setpriv", "--bounding-set=-sys_resource")
         c.restart(witness, witness="yes", zone="third")
-        shows(c.node(0), "witness_too_small")
+        shows(c.node(witness), "witness_too_small")
 
 
 def changes():

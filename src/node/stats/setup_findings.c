@@ -91,7 +91,7 @@ static void
 witness_check(struct finding_list *l, const struct worker *w)
 {
     const struct view_node *first = w->view->node, *end = first + w->view->count;
-    unsigned links = 0;
+    unsigned links = 0, most = w->node->facts.relays_max;
     struct gateway_row g;
 
     for (const struct view_node *to = first; to < end; to++) {
@@ -106,9 +106,8 @@ witness_check(struct finding_list *l, const struct worker *w)
             links += strcmp(g.report.zone, to->info.zone) != 0 ? g.report.workers : 0u;
         }
     }
-    if (links > w->node->facts.relays_max) {
-        finding_list_add(l, FINDING_witness_too_small, links, "%u\t%u", w->node->facts.relays_max,
-                         links);
+    if (links > most) {
+        finding_list_add(l, FINDING_witness_too_small, links, "%u\t%u", most, links);
     }
 }
 

@@ -23,7 +23,7 @@ pool_count_init(struct store *s)
 {
     s->pools = calloc(1, sizeof *s->pools);
     if (s->pools != NULL) {
-        s->pools->part = POOLS_WHOLE;
+        s->pools->part = s->pools->growth = POOLS_WHOLE;
     }
     return s->pools != NULL;
 }

@@ -77,8 +77,7 @@ struct pool_book {
     char gap[64];               /* keeps the lock out of those cache lines */
     struct spin lock;           /* a leaf; for the rest */
     const struct pools *table;
-    uint32_t generation, part;
-    float extra; /* the growth of store_set_pools_part(), less 1 */
+    uint32_t generation, part, growth;
     struct pool_moment ticked;
     uint32_t tick_moment; /* store_moment() then */
     bool is_near_max;     /* some pool is; only for the thread of store_tick() */

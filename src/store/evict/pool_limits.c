@@ -93,15 +93,6 @@ tier_reserve(const struct pool_book *b, struct tier t, struct pool_size size)
     return share_of(t.whole, size.share) + lesser(size_here(b, size), t.size_max);
 }
 
-/* Grown reserves may add up to more than the node: they protect only what is stored. */
-static struct pool_limit
-limit_grow(const struct pool_book *b, struct pool_limit l)
-{
-    return (struct pool_limit){ .memory = l.memory + (int64_t)((float)l.memory * b->extra),
-                                .flash = l.flash + (int64_t)((float)l.flash * b->extra),
-                                .total = l.total + (int64_t)((float)l.total * b->extra) };
-}
-
 static void
 limits_set_locked(struct store *s)
 {
@@ -118,15 +109,17 @@ limits_set_locked(struct store *s)
         struct pool_account *a = &b->account[id];
         int64_t asked = size_here(b, p->reserve) + share_of(memory.bytes, p->reserve.share) +
                         share_of(flash.bytes, p->reserve.share);
+        int64_t in_memory = tier_reserve(b, memory, p->reserve);
+        int64_t on_flash = tier_reserve(b, flash, p->reserve);
 
-        a->reserve.memory = tier_reserve(b, memory, p->reserve);
-        a->reserve.flash = tier_reserve(b, flash, p->reserve);
-        a->reserve.total = lesser(asked, a->reserve.memory + a->reserve.flash);
-        a->is_cut = a->reserve.total < asked;
-        a->max.memory = size_here(b, p->max) + share_of(memory.bytes, p->max.share);
-        a->max.total = a->max.memory + share_of(flash.bytes, p->max.share);
-        a->reserve = limit_grow(b, a->reserve);
-        a->max = limit_grow(b, a->max);
+        /* Grown reserves may add up to more than the node: they protect only what is stored. */
+        a->reserve.memory = share_of(in_memory, b->growth);
+        a->reserve.flash = share_of(on_flash, b->growth);
+        a->reserve.total = share_of(lesser(asked, in_memory + on_flash), b->growth);
+        a->is_cut = in_memory + on_flash < asked;
+        a->max.memory =
+            share_of(size_here(b, p->max) + share_of(memory.bytes, p->max.share), b->growth);
+        a->max.total = a->max.memory + share_of(share_of(flash.bytes, p->max.share), b->growth);
         a->initials = id == POOLS_DEFAULT ? UINT64_MAX : 0;
     }
     for (unsigned i = 0; i < b->table->prefix_count; i++) {
@@ -383,7 +376,7 @@ void
 store_set_pools_part(struct store *s, uint32_t part, float growth)
 {
     spin_lock(&s->pools->lock);
-    s->pools->extra = growth - 1;
+    s->pools->growth = (uint32_t)(growth * POOLS_WHOLE);
     s->pools->part = part;
     pool_limits_renew_locked(s);
     spin_unlock(&s->pools->lock);
