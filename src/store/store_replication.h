@@ -342,7 +342,7 @@ void store_none_away_at(struct store *s, uint64_t version);
 
 enum store_lone {
     STORE_LONE_FORGETS = 1, /* it still has its own flushes and removals, and must pass none on */
-    STORE_LONE_YIELDS = 2,  /* its values give way to any record, and their removal leaves no note */
+    STORE_LONE_YIELDS = 2,  /* its values give way to any record, and leave no note */
     STORE_LONE_LOGGED = 4,  /* its files would bring all that back; holds for one call longer */
 };
 

@@ -22,7 +22,6 @@ from server import Server, wait_until  # noqa: E402
 from warming import warm  # noqa: E402
 
 
-
 def stores(server, key=b"k"):
     """True once the server has stored the key."""
     return wait_until(lambda: server.once(b"set %s 0 0 1\r\nv\r\n" % key) == b"STORED\r\n")

@@ -7,7 +7,6 @@
 #include "daemon/cluster/cluster_log.h"
 #include "daemon/cluster/local_member.h"
 #include "daemon/os/systemd.h"
-#include "membership/membership_progress.h"
 #include "net/sockaddr.h"
 #include "node/core/node.h"
 #include "node/core/worker.h"

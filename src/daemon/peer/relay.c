@@ -14,7 +14,7 @@
 
 #define COPY_BYTES   (32u << 10)
 #define REQUESTS_MAX 1024u /* that wait for one worker */
-#define IDLE_SECONDS 60. /* a link sends pings much more often */
+#define IDLE_SECONDS 60.   /* a link sends pings much more often */
 #define LOG_EVERY    (10 * USEC_PER_SEC)
 
 /* One of the two sockets. */

@@ -94,7 +94,7 @@ witness_check(struct finding_list *l, const struct worker *w)
     unsigned links = 0, most = w->node->facts.relays_max;
     struct gateway_row g;
 
-    for (const struct view_node *to = first; to < end; to++) {
+    for (const struct view_node *to = first; w->node->settings->cluster.witness && to < end; to++) {
         bool is_called = to->state < MEMBER_DEAD && to->info.weight > 0;
 
         for (const struct view_node *n = first; is_called && n < end; n++) {
@@ -184,9 +184,7 @@ setup_findings_add(struct finding_list *l, const struct worker *w, size_t first_
         guard_check(l, w, GUARD_LOGIN, "login");
         guard_check(l, w, GUARD_TLS, "TLS");
         guard_check(l, w, GUARD_CERTS, "certificate");
-        if (w->node->settings->cluster.witness) {
-            witness_check(l, w);
-        }
+        witness_check(l, w);
     }
     if (settings_holds_keys(w->node->settings)) {
         storage_check(l, w, first_limit);

@@ -20,7 +20,7 @@ struct copy_keep {
     _Atomic bool has_lost; /* a copy, while it did not serve, */
     uint64_t round;        /* ... since this resync began */
     bool has_repeated;     /* a resync for that reason, since it last served */
-    uint64_t rings;          /* digest of those that gave the part of the pools */
+    uint64_t rings;        /* digest of those that gave the part of the pools */
     float share;           /* average of copy_keep_set_share() */
     struct copy_keep_question question[QUESTIONS_MAX];
 };

@@ -100,8 +100,8 @@ keep(void)
 
 Test(lone_life, cluster_record_outlasts_whatever_the_store_did_to_its_key)
 {
-    static void (*const acts[])(void) = { flush, flush_later, delete_prefix,
-                                          delete_key, evict,  keep };
+    static void (*const acts[])(
+        void) = { flush, flush_later, delete_prefix, delete_key, evict, keep };
 
     for (size_t i = 0; i < sizeof acts / sizeof *acts; i++) {
         teardown();
