@@ -513,6 +513,7 @@ def small_witness():
         if os.geteuid() == 0:
             c.under[witness] += ("setpriv", "--bounding-set=-sys_resource")
         c.restart(witness, witness="yes", zone="third")
+        c.agree()
         shows(c.node(witness), "witness_too_small")
 
 
