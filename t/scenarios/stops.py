@@ -25,7 +25,7 @@ def sessions_outlast(flood: int, **settings: object) -> None:
         pools.flush()
         with Machines(5, disks=True, memory_limit="8m", pools_file=pools.name, **settings) as c:
             c.synced()
-            values = store(c.node(4), records(b"sess", 1700, VALUE))
+            values = store(c.node(4), records(b"sess", 2200, VALUE))
             for batch in range(flood // 2000):
                 write(c.node(4), records(b"page%d" % batch, 2000, b"p" * 100))
             c.synced()
