@@ -202,6 +202,10 @@ maintenance_start(struct node *n, struct worker_threads *workers, struct mainten
     u->node = n;
     u->workers = workers;
     u->ctx = store_ctx_new(n->store, &n->maintenance);
+    if (u->ctx != NULL) {
+        store_turn(u->ctx, node_time(n, clock_now()));
+        store_date_loaded(u->ctx);
+    }
     if (u->ctx == NULL || !helpers_start(u) ||
         !thread_worker_start(&u->thread, maintenance_main, u)) {
         maintenance_free(u);

@@ -32,6 +32,7 @@
 
 #define STOCK_MAX       8u   /* free chunks a thread keeps per class */
 #define STOCK_CHUNK_MAX 1024 /* bytes; larger chunks are not kept */
+#define LOADED_STEPS    2688u /* 64 for each doubling of a time in ms */
 #define KEYS_STEP       16   /* batch size for updates of the table's key count */
 
 #define VERSION_MS_SHIFT 20 /* the bits above are milliseconds */
@@ -296,6 +297,12 @@ struct store {
     _Atomic unsigned lone;       /* enum store_lone */
     _Atomic uint64_t lone_until; /* records up to this version yield */
     uint64_t lone_cursor;
+    struct {
+        _Atomic uint64_t version; /* the highest of the last run; it is set last */
+        uint32_t epoch, sampled;
+        usec_t at;               /* time of day */
+        float age[LOADED_STEPS]; /* in that epoch, by the time since the last use */
+    } loaded;                    /* store_date_loaded() */
 };
 
 /* Judges an item that is not flushed. */
@@ -570,6 +577,8 @@ standing_keeps(struct store_ctx *c, const struct item_lock *g)
 
 /* Sets the expiry time and rank of t->raw, which may replace it. Returns false if out of memory. */
 bool touch_apply(struct store_txn *t, uint32_t expires, uint32_t touches);
+/* Returns the latest time of day of a touch with that rank; with 0, that of the write. */
+usec_t touch_latest(uint64_t version, uint32_t rank);
 /* Does that if the record is a later touch of t->raw. Returns true if it has. */
 bool touch_merge(struct store_txn *t, const struct store_record *r);
 

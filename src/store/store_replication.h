@@ -411,3 +411,5 @@ bool store_next_evicted(struct store_ctx *c, struct store_evicted *ret);
 /* For a ctx that only loads records while its time stands still. The queue then grows beyond
  * STORE_GONE_MAX, and page moves do not wait for tuning.move_window. */
 void store_begin_recovery(struct store_ctx *c);
+/* Call once after all files are loaded. Gives each item the age of the bytes used after it. */
+void store_date_loaded(struct store_ctx *c);

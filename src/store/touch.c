@@ -33,6 +33,20 @@ rank_of_age(const struct store_ctx *c, uint64_t version)
     return rank < RANK_BY_AGE ? (uint32_t)rank : RANK_BY_AGE;
 }
 
+usec_t
+touch_latest(uint64_t version, uint32_t rank)
+{
+    uint32_t end = rank == 0 ? 0 : rank + 1;
+    uint64_t seconds = end;
+
+    if (end >> LINEAR_BITS != 0) {
+        end -= 1u << LINEAR_BITS;
+        seconds = (uint64_t)((1u << MANTISSA_BITS) + end % (1u << MANTISSA_BITS))
+                  << ((end >> MANTISSA_BITS) + LINEAR_BITS - MANTISSA_BITS);
+    }
+    return store_time_of(version) + (usec_t)seconds * USEC_PER_SEC;
+}
+
 /* Gives t->raw room for an expiry time. Returns false if out of memory, or if it is corrupt. */
 static bool
 raw_extend(struct store_txn *t)

@@ -27,7 +27,7 @@ store_describe(const struct store *s, const struct item *it, struct store_record
         .fetched = seen_is_fetched(seen),
         .standing = seen_is_spare(seen) ? STORE_SPARE : STORE_WRITTEN,
         .frequency = seen & SEEN_FREQ_MASK,
-        .is_new = !seen_is_spare(seen) && item_age_of(&s->age, seen, now) <= evict_rank_window(s),
+        .is_new = !seen_is_spare(seen) && evict_rank_age(s, it, seen, now) <= evict_rank_window(s),
         .size = item_total_bytes(s, it),
     };
 }

@@ -17,8 +17,70 @@
 #define EXCESS_MIN    3.2e-10f
 #define EXCESS_MAX    1.3e6f
 
+#define LOADED_BUCKETS  4096u /* of the hash table, as a sample */
 #define STUB_RATIO_MAX  1024u
 #define FLUSH_BYTES_MAX (256u << 10)
+
+/* Returns the step of the time from a loaded record's last known use to the end of the load.
+ * Only a memory file has accesses from before the start. */
+static unsigned
+loaded_step(const struct store *s, uint64_t version, uint32_t touches, uint32_t second)
+{
+    usec_t used = touch_latest(version, touches);
+    usec_t read = (s->epoch + second) * USEC_PER_SEC;
+
+    used = read + USEC_PER_SEC <= s->config.start && store_wall(s, read) > used
+               ? store_wall(s, read) : used;
+    return (unsigned)(64 * log2f(fmaxf((float)(s->loaded.at - used) / 1000, 1))) % LOADED_STEPS;
+}
+
+static void
+loaded_count(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct store *s = arg;
+
+    (void)class_id;
+    s->loaded.age[loaded_step(s, r->version, r->touches, r->accessed)] +=
+        (float)(sizeof(struct item) + r->key.len + r->value.len);
+    s->loaded.sampled++;
+}
+
+void
+store_date_loaded(struct store_ctx *c)
+{
+    struct store *s = c->store;
+    size_t limit = s->slab.limit;
+    float bytes = 0;
+
+    s->loaded.at = store_time_of(c->wall);
+    (void)store_scan_kinds(c, &(uint64_t){ 0 }, LOADED_BUCKETS, STORE_ANY | STORE_NO_VALUES,
+                           loaded_count, s);
+    if (s->loaded.sampled > 0) {
+        for (unsigned i = 0; i < LOADED_STEPS; i++) {
+            bytes += s->loaded.age[i] * (float)store_key_count(s) / (float)s->loaded.sampled;
+            s->loaded.age[i] = fminf(bytes * ITEM_AGE_TURNOVER / (float)limit, STAMP_EPOCHS);
+        }
+        /* All later accesses get a later epoch. */
+        (void)item_age_advance(&s->age, limit / ITEM_AGE_TURNOVER + 1, limit, c->sec, c->now);
+        s->loaded.epoch = item_age_epoch(&s->age);
+        s->loaded.version = s->removed;
+    }
+}
+
+uint32_t
+evict_rank_age(const struct store *s, const struct item *it, uint32_t seen, uint32_t now)
+{
+    uint32_t age = item_age_of(&s->age, seen, now), since;
+    uint64_t version = item_load_version(it);
+
+    if (version > s->loaded.version || age <= (since = item_age_epoch(&s->age) - s->loaded.epoch)) {
+        return age;
+    }
+    uint32_t touches = item_ext(it, item_meta(it)).touches;
+
+    age = (uint32_t)s->loaded.age[loaded_step(s, version, touches, item_age_second(seen, now))];
+    return since + age < ITEM_AGE_MAX ? since + age : ITEM_AGE_MAX;
+}
 
 /* A SHORT item cannot be given the age of a bulk record.  It gains that age while a bulk transfer
  * holds the epoch still; otherwise it would count as new throughout. */
@@ -175,7 +237,7 @@ rank_of(struct store_ctx *c, const struct item *it, const bool is_moved)
     if (!is_moved && !s->config.evict) {
         return EVICT_RANK_NONE;
     }
-    uint32_t age = item_age_of(&s->age, seen, c->sec);
+    uint32_t age = evict_rank_age(s, it, seen, c->sec);
     float worth = worth_of(s, it, meta, seen, age);
     const struct pools *table = pool_limits_table(s);
 

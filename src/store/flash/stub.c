@@ -386,7 +386,7 @@ store_stub_find(struct store_ctx *c, struct store_record *record)
         ret = (seen & SEEN_FREQ_MASK) > READS_KEPT ? STORE_STUB_READ : STORE_STUB_COLD;
         if (seen_is_spare(seen)) {
             ret = STORE_STUB_SPARE;
-        } else if (item_age_of(&s->age, seen, c->sec) <= evict_rank_window(s) &&
+        } else if (evict_rank_age(s, t.raw, seen, c->sec) <= evict_rank_window(s) &&
                    (x.touches != 0 || atomic_load(&s->keeps) != NULL)) {
             ret = STORE_STUB_RENEWED;
         }

@@ -6,8 +6,8 @@
  *
  * A bulk transfer writes much memory in a moment, and does not advance the clock of ages. Its
  * records come without an age. They get one from their reads, or from their version if they are
- * dated and were just written. Otherwise, STORE_HOT copies and records with few reads start beyond
- * the window. A record at all or quorum is new if it was so on its primary.
+ * dated and were just written. Otherwise only STORE_MOVED records with many reads start within the
+ * window. A record at all or quorum is new if it was so on its primary.
  *
  * Tested in t/unit/store/replica/standing.c.
  */
@@ -129,7 +129,7 @@ bulk_age(const struct store_ctx *c, const struct store_record *r)
     /* The age counts double, so that new records leave room for the hot items of both nodes. */
     uint32_t by_write = 2 * item_age_of_time(&c->store->age, written);
 
-    if (r->standing == STORE_HOT || (r->frequency & SEEN_FREQ_MASK) < PROVEN_READS) {
+    if (r->standing != STORE_MOVED || (r->frequency & SEEN_FREQ_MASK) < PROVEN_READS) {
         by_reads += window + 1;
     }
     return r->is_dated && by_write <= window && by_write < by_reads ? by_write : by_reads;

@@ -89,6 +89,7 @@ disk_read(const struct disk *d, struct store_ctx *c)
             here.expires = store_tombstone_over(c, r.key, r.version).expires;
         }
         here.as_of = UINT64_MAX;
+        store_resume(c, here.version);
         (void)store_merge(c, &here); /* notes the removal of one that has expired */
     }
     for (size_t at = 0; at < d->removals.len; at += sizeof note) {

@@ -838,6 +838,7 @@ host_start(struct host *h)
         h->ops->loaded(h->ops->arg, h);
     }
     disk_read(&h->disk, h->upkeep_ctx);
+    store_date_loaded(h->upkeep_ctx);
     h->ops->started(h->ops->arg, h);
     timer_set(h->world, &h->maintenance, h->world->now + UPKEEP_EVERY);
     if (h->weight == 0) {

@@ -2,6 +2,7 @@
  * touch.c - tests which of two changes of an item's expiry time wins.
  */
 #include "engine.h"
+#include "store/store_impl.h"
 #include "store/store_replication.h"
 
 #define DAY (24 * 3600)
@@ -128,4 +129,17 @@ Test(touch, touch_without_a_value_changes_only_its_own_version)
     r.touches--;
     cr_expect(!store_merge_touch(a.ctx, &r));
     cr_expect(fields_at(&a).expires == r.expires - 1 && engine_holds(&a, "k", "value"));
+}
+
+Test(touch, rank_tells_the_time_of_the_touch)
+{
+    uint64_t version = store_version_of_time(INT64_C(1800000000) * USEC_PER_SEC);
+    static const int64_t rows[][2] = {
+        { 0, 0 }, { 5, 6 }, { 16383, 16384 }, { 16384, 16388 }, { 16384 + 2 * 4096, 65536 + 16 },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        cr_expect_eq(touch_latest(version, (uint32_t)rows[i][0]) - store_time_of(version),
+                     rows[i][1] * USEC_PER_SEC, "row %zu", i);
+    }
 }

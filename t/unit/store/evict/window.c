@@ -5,6 +5,7 @@
 #include "effort.h"
 #include "engine_load.h"
 #include "store/evict/slab_mover.h"
+#include "store/store_replication.h"
 #include "store/store_sizing.h"
 
 #include <math.h>
@@ -114,6 +115,46 @@ Test(window, items_of_any_size_and_any_reads_stay_beside_any_load, LONG_ONLY)
         int lost = probes_lost(s, sizes[row / 4 % 4], row / 16);
         cr_expect_leq(lost, 2, "%s: %d of %u bytes with %d reads", s->name, lost,
                       sizes[row / 4 % 4], row / 16);
+    }
+}
+
+/* Loads the keys as a recovery does. They were written a millisecond apart, from that time. */
+static void
+keys_recover(struct load_keys k, usec_t time, bool in_cluster)
+{
+    static char data[20000];
+
+    for (int n = 0; n < k.count; n++) {
+        struct store_record r = { .key = engine_text(load_key(k, n)),
+                                  .value = slice_of(data, k.size),
+                                  .version = store_version_at(e.store, time + n * USEC_PER_MSEC),
+                                  .frequency = k.letter == 'o' ? 3 : 0,
+                                  .standing = in_cluster ? STORE_MOVED : STORE_WRITTEN,
+                                  .is_bulk = in_cluster };
+
+        store_resume(e.ctx, r.version);
+        cr_assert_eq(store_merge(e.ctx, &r), STORE_MERGED);
+    }
+}
+
+/* The files have the newest items first, and the old ones were read often. */
+Test(window, new_items_from_before_and_after_a_restart_stay)
+{
+    struct load_keys old = load_keys_of('o', 1000, 6);
+    struct load_keys before = load_keys_of('b', 20000, 0.8);
+    struct load_keys after = load_keys_of('a', 20000, 2);
+
+    for (int in_cluster = 0; in_cluster < 2; in_cluster++) {
+        teardown();
+        setup();
+        engine_pass(&e, 20);
+        keys_recover(before, e.now - 10 * USEC_PER_SEC, in_cluster);
+        keys_recover(old, e.now - 20 * USEC_PER_SEC, in_cluster);
+        store_date_loaded(e.ctx);
+        load_set_all(&e, after);
+        cr_assert_gt(engine_metric(&e, M_EVICTIONS), 0);
+        cr_expect_eq(load_all(&e, before, load_read), 100, "in a cluster: %d", in_cluster);
+        cr_expect_eq(load_all(&e, after, load_read), 100, "in a cluster: %d", in_cluster);
     }
 }
 
