@@ -115,7 +115,7 @@ kind_draw(const struct scenario *s, struct rng *r)
     }
     do {
         kind = (enum failure)pick(r, FAILURES);
-    } while (!kind_fits(s, kind) || kind == FAILURE_LONE_JOIN || scenario_stops_all(kind));
+    } while (!kind_fits(s, kind));
     return kind;
 }
 
