@@ -191,7 +191,11 @@ txn_merge(struct store_txn *t, struct store_record *r)
     if (t->raw != NULL) {
         store_forget_as(t, KEY_FATE_NONE);
     }
-    tombstone_gc_note(t->ctx, t->hash, r->version, r->tombstone);
+    if (r->tombstone) {
+        tombstone_gc_note(t->ctx, t->hash, r->version, true);
+    } else {
+        tombstone_gc_note_record(t->ctx, t->hash, r); /* a touch may have made it expire */
+    }
     t->gone = r->version;
     return r->tombstone ? STORE_MERGED : STORE_REFUSED;
 }

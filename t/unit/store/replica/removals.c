@@ -231,6 +231,23 @@ Test(removals, touch_that_made_a_key_expire_outdates_the_untouched_record)
     engine_fini(&e);
 }
 
+Test(removals, record_that_arrives_expired_by_a_touch_outdates_the_untouched_one)
+{
+    struct engine e;
+
+    begin(&e, 32);
+    struct store_record r = { .key = SLICE("k"), .version = now(&e), .as_of = now(&e) };
+
+    engine_pass(&e, 5);
+    struct store_record touched = r;
+
+    touched.touches = 3;
+    touched.expires = store_seconds(e.ctx) - 1;
+    cr_assert_eq(store_merge(e.ctx, &touched), STORE_REFUSED);
+    cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_PURGED);
+    engine_fini(&e);
+}
+
 Test(removals, offer_that_has_just_expired_outdates_older_ones)
 {
     struct engine e;
