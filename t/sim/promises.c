@@ -159,6 +159,10 @@ kinds_run(struct totals *sum)
     } rows[] = {
         { FAILURE_DRAIN, 60, false, "the node does not return" },
         { FAILURE_JOIN, 61, false, "no key may miss" },
+        { FAILURE_LONE_JOIN, 61, false, "the new node has removed the cluster's keys" },
+        { FAILURE_STOP_ALL, 61, false, "the nodes stop one by one" },
+        { FAILURE_STOP_ALL, 621, true, "the last nodes have no room for all keys" },
+        { FAILURE_EARLY, 61, false, "the early node has old values" },
         { FAILURE_ABSENCE, 121, false, "the silent node is a voter, and the voters change" },
         { FAILURE_REPLACE, 60, false, "no key may miss" },
         { FAILURE_REPLACE, 160, true, "the dead node's zone has one other node" },
