@@ -208,6 +208,9 @@ void membership_peer_refused(struct membership *c, node_id id, usec_t now,
  */
 void membership_locked_out(struct membership *c, usec_t now, struct membership_out *out);
 bool membership_is_locked_out(const struct membership *c);
+/* True if this node has not served since its start, and must not yet: some keys have no serving
+ * owner, but one that ran on after this node. */
+bool membership_is_behind(const struct membership *c);
 /* A member has ring entries that this node lacks, or an unknown process answers in its place. */
 void membership_ring_differs(struct membership *c, node_id id, usec_t now,
                              struct membership_out *out);

@@ -523,9 +523,8 @@ enum restore_result {
     RESTORE_ALL,  /* serve the restored records */
 };
 enum restore_result membership_restore_look(struct membership *c, usec_t now);
-/* True if this node has not served since its start, and must not yet: some keys have no serving
- * owner, but one that ran on after this node. */
-bool membership_restore_is_behind(const struct membership *c);
+/* Returns membership_is_behind(), and reports the first wait for that reason. */
+bool membership_restore_holds_back(struct membership *c, usec_t now);
 /* See membership_locked_out(). */
 void membership_restore_shut(struct membership *c, usec_t now);
 

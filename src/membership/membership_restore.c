@@ -337,10 +337,26 @@ node_is_ahead(const struct membership *c, const struct view_node *n)
 }
 
 bool
-membership_restore_is_behind(const struct membership *c)
+membership_is_behind(const struct membership *c)
 {
+    /* With one replica, no node takes the keys of an absent one. */
     return c->restore.until != 0 && self_is_behind(c) &&
+           (membership_replicas(c) > 1 || !membership_others_serve(c)) &&
            (c->view_stale || membership_ring_strands(c, node_is_ahead, node_is_back));
+}
+
+bool
+membership_restore_holds_back(struct membership *c, usec_t now)
+{
+    if (!membership_is_behind(c)) {
+        return false;
+    }
+    if (c->view_stale) {
+        membership_wake_by(c, now + USEC_PER_MSEC);
+    } else if (!c->restore.is_noted) {
+        c->restore.is_noted = membership_note(c, MEMBERSHIP_BEHIND, true);
+    }
+    return true;
 }
 
 static enum restore_result
@@ -353,11 +369,6 @@ behind_wait(struct membership *c, usec_t now)
 
         op.state = RING_SYNCING;
         membership_ring_propose(c, op, now);
-    }
-    if (c->view_stale) {
-        membership_wake_by(c, now + USEC_PER_MSEC);
-    } else if (!c->restore.is_noted) {
-        c->restore.is_noted = membership_note(c, MEMBERSHIP_BEHIND, true);
     }
     return RESTORE_WAIT;
 }
@@ -419,7 +430,7 @@ membership_restore_look(struct membership *c, usec_t now)
         c->restore.until = now;
         result = outage_look(c, now); /* its votes may have brought a later ring */
     }
-    if (result == RESTORE_NOT && membership_restore_is_behind(c)) {
+    if (result == RESTORE_NOT && membership_restore_holds_back(c, now)) {
         result = behind_wait(c, now);
     }
     if (result == RESTORE_WAIT) {

@@ -412,7 +412,8 @@ sync_step(struct membership *c, usec_t now)
         (own->state != RING_JOINING && own->state != RING_SYNCING)) {
         entry_resync(c, now); /* other nodes changed its entry meanwhile */
     } else if (!membership_others_serve(c)) {
-        if (self_is_first(c) && !others_may_serve(c, now) && !membership_restore_is_behind(c)) {
+        if (self_is_first(c) && !others_may_serve(c, now) &&
+            !membership_restore_holds_back(c, now)) {
             entry_serve(c, now);
         }
     } else if (membership_slow_stays_out(c, now)) {
@@ -427,8 +428,8 @@ sync_step(struct membership *c, usec_t now)
     } else if (!membership_anti_entropy_has_caught_up(c)) {
         /* One more barrier: a node that confirms it has replicated all earlier writes. */
         membership_self_propose(c, CHANGE_CATCH_UP, (enum ring_state)own->state, now);
-    } else if (!membership_quorum_delays_takeover(c, now) && !membership_restore_is_behind(c) &&
-               !membership_group_take_over(c, now)) {
+    } else if (!membership_quorum_delays_takeover(c, now) &&
+               !membership_restore_holds_back(c, now) && !membership_group_take_over(c, now)) {
         membership_self_propose(c, CHANGE_TAKE_OVER, RING_UP, now);
     }
 }

@@ -11,6 +11,8 @@
 #include "store/store_admin.h"
 #include "store/store_pools.h"
 
+#include <string.h>
+
 #define FILL_MAX     0.8                   /* of a limit: the nodes' shares are not equal */
 #define FULL_RESTART (600 * USEC_PER_SEC)  /* the least time to announce without room */
 #define SERIES_GAP   (3600 * USEC_PER_SEC) /* a stop this long ago is not of the same shutdown */
@@ -48,21 +50,29 @@ others_have_room(const struct membership *c)
 }
 
 /* True if several nodes are stopped, or one has been absent since all were. A node that has lost
- * its place counts until any node starts. One that drains for good announces no restart time. */
+ * its place counts until any node starts. One that drains for good announces no restart time.
+ * Beside a witness, each site has to serve the quorum keys alone, so a site counts as one node. */
 static bool
 series_goes_on(const struct membership *c)
 {
+    bool has_sites = c->view->quorum.is_used && c->view->quorum.owners_max != 0;
     usec_t began = c->swim_now - SERIES_GAP;
+    const char *site = NULL;
     unsigned stopped = 0;
     struct swim_member m;
 
     for (const struct view_node *n = c->view->node; n < c->view->node + c->view->count; n++) {
-        stopped += n->in_ring && n->info.nonce == 0 ? 2 : 0;
+        if (n->in_ring && n->info.nonce == 0) {
+            stopped += c->swim_now - n->since < SERIES_GAP ? 2 : 1;
+        }
         began = n->state < MEMBER_DEAD && n->live_since > began ? n->live_since : began;
     }
     for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
-        stopped += m.info->weight > 0 && cluster_member_restart_time(m.info) > 0 &&
-                   (membership_entry(c, m.info->id) || m.state < MEMBER_DEAD || m.since > began);
+        if (m.info->weight > 0 && cluster_member_restart_time(m.info) > 0 &&
+            (membership_entry(c, m.info->id) || m.state < MEMBER_DEAD || m.since > began)) {
+            stopped += !site || strcmp(site, m.info->zone) != 0;
+            site = has_sites && m.info->zone[0] != '\0' ? m.info->zone : NULL;
+        }
     }
     return stopped > 1;
 }

@@ -82,10 +82,11 @@ static bool
 self_is_newcomer(const struct membership *c, const struct vote_ring *was)
 {
     uint64_t cluster = status_of(c)->ring.cluster;
+    bool is_alone = ring_plan_size(was == &c->votes.ring ? c->ops : c->restore.saved.used) <= 1;
 
     return was->generation != 0
-               ? was->cluster != cluster && (was->rank <= 1 || c->self.search != SEARCH_DONE)
-               : c->self.phase == PHASE_JOINING && ring_plan_size(c->restore.saved.used) <= 1 &&
+               ? was->cluster != cluster && (is_alone || c->self.search != SEARCH_DONE)
+               : c->self.phase == PHASE_JOINING && is_alone &&
                      !consensus_is_founder(c->votes.consensus, cluster);
 }
 

@@ -81,6 +81,20 @@ def node_without_join_is_told_to_join():
         tap.is_(lacking(c.node(0), OURS, b"cluster"), OURS, "as a member it flushes all nodes")
 
 
+def last_node_of_another_cluster_joins():
+    with cluster() as c:
+        store(c.node(0), OURS, b"cluster")
+        new = c.node(c.add(join=None))
+        other = c.node(c.add(join=f"127.0.0.1:{c.cluster_ports[new.index]}"))
+        assert poll(lambda: new.cluster()["alive"] == "2" and other.ctl("sync-status")[0] == 0)
+        other.ctl("drain")
+        other.wait()
+        c.kill(other.index)
+        flush(new)
+        new.ctl("join", c.seeds(new.index))
+        expect_all_keys(c, "after the join", theirs=[])
+
+
 def delayed_flush_ends_with_the_join():
     with cluster() as c:
         store(c.node(0), OURS, b"cluster")
@@ -126,6 +140,7 @@ def standalone_directory_joins_and_restarts():
 
 
 if __name__ == "__main__":
-    tap.run([node_without_join_is_told_to_join, delayed_flush_ends_with_the_join,
+    tap.run([node_without_join_is_told_to_join, last_node_of_another_cluster_joins,
+             delayed_flush_ends_with_the_join,
              isolated_node_refuses_to_flush_and_its_writes_yield,
              standalone_directory_joins_and_restarts])

@@ -130,7 +130,9 @@ event_report(struct cluster_io *g, const struct membership_event *e)
     if (e->kind == MEMBERSHIP_AWAITS) {
         g->config.shut_out(g->config.arg);
     } else if (e->kind == MEMBERSHIP_BEHIND) {
-        own_findings_set(n, FINDING_behind, true);
+        g->was_behind = true;
+    }
+    if (e->kind == MEMBERSHIP_BEHIND && !g->is_up) {
         g->config.shut_out(g->config.arg);
         /* A script may start the other nodes only once this start has ended. */
         systemd_notify("READY=1\nSTATUS=waiting for the nodes that stopped later");
@@ -202,10 +204,12 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
         ev_timer_start(g->config.loop->ev, &g->leaving);
     }
     /* A witness waits for a cluster without limit, and its start must not. */
+    if (g->was_behind) {
+        own_findings_set(g->config.node, FINDING_behind, membership_is_behind(g->membership));
+    }
     if (!g->is_up &&
         (membership_phase(g->membership) != PHASE_JOINING || g->settings->cluster.witness)) {
         g->is_up = true;
-        own_findings_set(g->config.node, FINDING_behind, false);
         g->config.up(g->config.arg);
         alone_log(g);
     } else if (g->is_alone) {

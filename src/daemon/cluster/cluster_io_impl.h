@@ -57,6 +57,7 @@ struct cluster_io {
     struct sync_log            sync_log;
     uint64_t                   ring_reported; /* digest of the ring last passed to config.facts() */
     bool                       is_up, leaves, has_left;
+    bool                       was_behind; /* membership has reported MEMBERSHIP_BEHIND */
     bool                       has_met; /* another member knows the address; it stays */
     bool                       is_alone; /* logged; no node has joined since */
     usec_t                     refresh_next; /* of seeds */

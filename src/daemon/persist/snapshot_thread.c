@@ -319,14 +319,20 @@ snapshots_after(const struct snapshot_thread *all)
     return all->last_bytes > after ? all->last_bytes : after;
 }
 
+/* True while this node joins a cluster with the records of its time alone. */
+static bool
+snapshots_are_put_off(const struct snapshot_thread *all)
+{
+    return store_is_lone(all->config.node->store, STORE_LONE_FORGETS | STORE_LONE_YIELDS);
+}
+
 static bool
 snapshots_due(const struct snapshot_thread *all)
 {
     usec_t now = clock_now();
 
     if (!wal_writer_is_complete(wal_thread_writer(all->config.writer))) {
-        return (now >= all->retry || now >= all->retry_urgent) &&
-               !store_is_lone(all->config.node->store, STORE_LONE_FORGETS | STORE_LONE_YIELDS);
+        return (now >= all->retry || now >= all->retry_urgent) && !snapshots_are_put_off(all);
     }
     return now >= all->retry &&
            (snapshots_unverified(all) != all->unverified_total ||
@@ -334,12 +340,14 @@ snapshots_due(const struct snapshot_thread *all)
             all->is_mixed || snapshots_have_wrong_format(all));
 }
 
-/* Limits log growth until the next snapshot starts, unless snapshots are failing. */
+/* Limits log growth until the next snapshot starts, unless snapshots fail or are put off. */
 static void
 snapshots_bound(const struct snapshot_thread *all)
 {
+    bool will_come = all->works && !snapshots_are_put_off(all);
+
     wal_thread_bound(all->config.writer,
-                     all->works ? all->covered + snapshots_after(all) + LOG_AHEAD : UINT64_MAX);
+                     will_come ? all->covered + snapshots_after(all) + LOG_AHEAD : UINT64_MAX);
 }
 
 static void *

@@ -1,6 +1,7 @@
 /*
  * membership_stopped.c - tests nodes with data directories that stop and start one by one.
  */
+#include "cluster/quorum_status.h"
 #include "effort.h"
 #include "membership/membership_impl.h"
 #include "membership_net.h"
@@ -124,6 +125,35 @@ Test(membership_stopped, stop_is_a_drain_again_after_another_node_has_started)
     agree(3, 3);
 }
 
+Test(membership_stopped, site_that_stops_beside_a_witness_leaves_the_quorum_keys_served)
+{
+    for (int i = 0; i < 5; i++) {
+        set(i, "zone", i < 2 ? "east" : i < 4 ? "west" : "third");
+    }
+    set(4, "witness", "yes");
+    set(4, "weight", "0");
+    cluster_with_disks(5, "3", "quorum", true);
+    cr_assert(eq(uint, world.node[0].view->quorum.owners_max, 4));
+    stop_in_turn(2, 4, 0);
+    pass(3 * SEC);
+    cr_expect(eq(int, quorum_status_of(world.node[0].view).keys, QUORUM_STATUS_SERVED));
+}
+
+Test(membership_stopped, node_that_misses_the_start_of_a_full_cluster_is_replaced_late, LONG_ONLY)
+{
+    cluster_with_disks(4, "2", "all", true);
+    for (int i = 0; i < 4; i++) {
+        stop(i);
+    }
+    for (int i = 0; i < 3; i++) {
+        start_with_all_seeds(i);
+    }
+    pass(3000 * SEC);
+    agree(4, 3);
+    pass(800 * SEC);
+    agree(3, 3);
+}
+
 /* -- the order of the returns ------------------------------------------------------------------ */
 
 Test(membership_stopped, early_node_serves_nothing_until_the_later_ones_are_back)
@@ -198,6 +228,8 @@ Test(membership_stopped, early_node_that_is_cut_off_during_its_resync_serves_not
     partition("abb");
     pass(30 * SEC);
     cr_expect(not(serving(0)));
+    cr_expect(eq(uint, world.node[0].noted[MEMBERSHIP_BEHIND], 1));
+    cr_expect(membership_is_behind(world.node[0].control));
     partition("");
     world.node[0].copies_late = false;
     pass(30 * SEC);
@@ -253,4 +285,18 @@ Test(membership_stopped, nodes_that_each_take_the_other_for_the_later_one_do_not
     start_with_all_seeds(1);
     pass(80 * SEC);
     agree(2, 2);
+}
+
+Test(membership_stopped, early_node_with_one_replica_does_not_wait_for_a_dead_one)
+{
+    cluster_with_disks(3, "1", "all", false);
+    for (int i = 0; i < 3; i++) {
+        set(i, "remove_dead_after", "0");
+    }
+    stop_in_turn(0, 1, 0);
+    stop(1);
+    start_with_all_seeds(0);
+    pass(60 * SEC);
+    cr_expect(not(membership_is_behind(world.node[0].control)));
+    cr_expect(ne(int, membership_phase(world.node[0].control), PHASE_JOINING));
 }

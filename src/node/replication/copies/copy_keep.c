@@ -21,6 +21,9 @@ struct copy_keep {
     uint64_t round;        /* ... since this resync began */
     bool has_repeated;     /* a resync for that reason, since it last served */
     uint64_t rings;        /* digest of those that gave the part of the pools */
+    float whole;           /* this node's part of the keys before any member stopped */
+    unsigned members;      /* of that time */
+    bool awaits_stopped;   /* ... and fewer run now */
     float share;           /* average of copy_keep_set_share() */
     struct copy_keep_question question[QUESTIONS_MAX];
 };
@@ -129,6 +132,34 @@ members_part(const struct view *v, const struct member_info *lost, unsigned *ret
     return part;
 }
 
+static bool
+node_will_return(const struct view_node *n)
+{
+    return n->info.weight > 0 && (cluster_member_restart_time(&n->info) > 0 ||
+                                  (n->state == MEMBER_LEFT && n->place == RING_SYNCING));
+}
+
+/* Returns this node's part of the keys if all members ran. A stopped member leaves the view with
+ * its place, so the part from before its stop holds until as many nodes run again. */
+static float
+whole_part(struct copy_keep *q, const struct view *v, unsigned *ret_copies)
+{
+    float whole = members_part(v, NULL, ret_copies);
+    unsigned members = 0;
+    bool stops = false;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        members += n->info.weight > 0 && n->state != MEMBER_LEFT && !n->is_superseded;
+        stops |= node_will_return(n);
+    }
+    q->awaits_stopped = q->whole > 0 && (stops || (q->awaits_stopped && members < q->members));
+    if (!q->awaits_stopped) {
+        q->whole = whole;
+        q->members = members;
+    }
+    return fminf(whole, q->whole);
+}
+
 void
 copy_keep_follow_pools(struct node *n, const struct view *v)
 {
@@ -140,7 +171,7 @@ copy_keep_follow_pools(struct node *n, const struct view *v)
     for (const struct view_node *m = v->node; m < v->node + v->count; m++) {
         const struct member_info **at = &lost[!!strcmp(m->info.zone, v->node[v->self].info.zone)];
 
-        rings += m->is_superseded || m->state == MEMBER_LEFT;
+        rings += (m->is_superseded || m->state == MEMBER_LEFT) + 1024u * node_will_return(m);
         if (m->in_next && m != &v->node[v->self] && (!*at || m->info.weight > (*at)->weight)) {
             *at = &m->info;
         }
@@ -150,7 +181,7 @@ copy_keep_follow_pools(struct node *n, const struct view *v)
     }
     float now = fmaxf(ring_part(v->ring, v->self, &copies), ring_part(v->next, v->self, &copies));
     float worst = fmaxf(members_part(v, lost[0], &copies), members_part(v, lost[1], &copies));
-    float whole = members_part(v, NULL, &copies);
+    float whole = whole_part(n->kept, v, &copies);
 
     n->kept->rings = rings;
     if (now > 0 && whole > 0) { /* else it keeps its last part, for the records that it still has */

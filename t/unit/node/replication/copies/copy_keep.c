@@ -12,7 +12,8 @@
 
 static struct drive_node self;
 
-/* zones has a letter for each node, and this node is the first. Those in upper case are gone. */
+/* zones has a letter for each node, and this node is the first. Those in upper case are gone.
+ * An s is a node of zone a that has announced its restart. */
 static void
 follow(const char *zones, unsigned replicas, enum member_state gone, bool is_superseded)
 {
@@ -29,8 +30,9 @@ follow(const char *zones, unsigned replicas, enum member_state gone, bool is_sup
         };
 
         member[i].info = (struct member_info){ .id = op.node, .weight = 1 };
-        member[i].info.zone[0] = op.zone[0] = (char)(zones[i] | 0x20);
+        member[i].info.zone[0] = op.zone[0] = (char)(zones[i] == 's' ? 'a' : zones[i] | 0x20);
         member[i].state = zones[i] >= 'a' ? MEMBER_ALIVE : gone;
+        member[i].info.features = zones[i] == 's' ? cluster_restart_bits(USEC_PER_SEC) : 0;
         if (zones[i] >= 'a') {
             ring_entries_merge(ops, &op);
         }
@@ -108,4 +110,18 @@ Test(copy_keep, share_does_not_grow_for_a_drained_or_replaced_member)
     cr_expect_float_eq(reserve_of("b"), 1.5 * (1 << 20), 10);
     follow("aaAa", 2, MEMBER_DEAD, true);
     cr_expect_float_eq(reserve_of("a"), 0.2 * (16 << 20), 10);
+}
+
+Test(copy_keep, share_grows_for_a_stopped_member_until_as_many_run_again)
+{
+    static const struct {
+        const char *zones;
+        double growth;
+    } steps[] = { { "aaaa", 1 },  { "aaas", 1 }, { "aaa", 4. / 3 }, { "aas", 4. / 3 },
+                  { "aa", 2 },    { "aaaa", 1 }, { "aaa", 1 } };
+
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        follow(steps[i].zones, 2, MEMBER_LEFT, false);
+        cr_expect_float_eq(reserve_of("a") / (0.2 * (16 << 20)), steps[i].growth, 0.1, "%zu", i);
+    }
 }
