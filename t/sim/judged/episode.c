@@ -136,6 +136,7 @@ stops_play(struct workload *w, struct episode *e)
     }
     failure_begin(w, e);
     for (unsigned i = 0; i < count; i++) {
+        e->second = i == 1 ? now_of(w) : e->second;
         testbed_stop(t, order[i]);
         if (e->pace != 0) {
             w->pace = e->is_audited || i + 2 >= count ? WORKLOAD_RESTS : WORKLOAD_IDLES;

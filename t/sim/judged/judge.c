@@ -388,7 +388,9 @@ may_be_out_of_reach(const struct judge *j, const struct call *write, const struc
     if (ledger_level(c->key) == LEVEL_QUORUM) {
         return false;
     }
-    if (episode_of(j, scenario_stops_all, c) != NULL) {
+    const struct episode *stop = episode_of(j, scenario_stops_all, c);
+
+    if (stop != NULL && c->ended >= stop->second) {
         return true; /* all its replicas may be down */
     }
     /* A reserved key has its copies, however rarely it is read. */
@@ -436,8 +438,10 @@ may_fail(const struct judge *j, const struct call *c)
     if (e == NULL) {
         return false;
     }
-    if (scenario_stops_all(e->failure) ||
-        (e->kind >= FAILURE_DEMOTED && c->began < e->began + SERVED)) {
+    if (scenario_stops_all(e->failure)) {
+        return c->ended >= e->second || c->door == e->victim;
+    }
+    if (e->kind >= FAILURE_DEMOTED && c->began < e->began + SERVED) {
         return true;
     }
     /* These clusters have peer_error=error. */

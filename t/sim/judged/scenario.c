@@ -128,7 +128,7 @@ failure_draw(struct rng *r, enum failure kind)
     if (kind < FAILURE_ABSENCE) {
         return kind;
     }
-    return losses[pick(r, kind == FAILURE_ABSENCE ? 5 : kind >= FAILURE_ZONE ? 4 : 2)];
+    return losses[pick(r, kind == FAILURE_ABSENCE || kind >= FAILURE_ZONE ? 5 : 2)];
 }
 
 static void
@@ -158,6 +158,7 @@ episode_draw(const struct scenario *s, struct rng *r, enum failure kind)
                          .is_audited = pick(r, 3) == 0,
                          .began = INT64_MAX,
                          .ended = INT64_MAX,
+                         .second = INT64_MAX,
                          .alone = INT64_MAX,
                          .healed = INT64_MAX };
 

@@ -71,6 +71,7 @@ struct episode {
     /* Set by the run. */
     unsigned replicas; /* the fewest that keys may have during the failure */
     usec_t began, ended;
+    usec_t second; /* of a stop of all nodes: when the second one stopped */
     usec_t alone;  /* from then on, the node of FAILURE_EARLY ran without the others */
     usec_t healed; /* when all nodes said "in sync" again */
 };
