@@ -284,9 +284,10 @@ bool
 membership_anti_entropy_may_lack_writes(const struct membership *c)
 {
     const struct membership_anti_entropy *s = c->anti_entropy;
+    bool is_in_rest = s->part == VIEW_PART_REST && !s->copied;
 
-    return (s->misses_some && s->part != VIEW_PART_REST) || s->ring_missed ||
-           c->view->past_lost || (s->was_away && s->unverified);
+    return s->ring_missed || c->view->past_lost ||
+           (!is_in_rest && (s->misses_some || (s->was_away && s->unverified)));
 }
 
 bool

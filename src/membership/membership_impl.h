@@ -384,8 +384,7 @@ bool membership_anti_entropy_was_away(const struct membership *c);
 bool membership_anti_entropy_has_unverified(const struct membership *c);
 /* True if it has none, and no comparison or ownership walk is due or running. */
 bool membership_anti_entropy_is_verified(const struct membership *c);
-/* True until it has compared its quorum keys after missed updates, or verified its records after an
- * absence. */
+/* True until it has compared its quorum keys after missed updates or an absence. */
 bool membership_anti_entropy_may_lack_writes(const struct membership *c);
 /* True if c->view has a past, and membership_progress.swept says that no walk needs it any more. */
 bool membership_anti_entropy_is_swept(const struct membership *c, uint64_t swept);

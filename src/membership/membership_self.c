@@ -315,16 +315,17 @@ quorum_keys_may_wait(const struct membership *c, const struct ring_entry *own)
     return c->view->quorum.is_used && (own->run == c->self.nonce || c->restore.has_records);
 }
 
-/* Returns the ring state for the resync. A replaced node joins as a new one. With its old entry
- * it would reclaim keys that had lost all owners, and leave them without a primary. A node that was
- * draining joins as a new one too: without voters, the news of its removal may be late. */
+/* Returns the ring state for the resync. A replaced node takes its place back, because the next
+ * owners of its keys may still be copying them. It joins as a new one only if some keys have lost
+ * all owners: it would leave those without a primary. A node that was draining joins as a new one
+ * too: without voters, the news of its removal may be late. */
 static enum ring_state
 state_for_resync(const struct membership *c)
 {
     const struct ring_entry *own = membership_self_entry(c);
     bool keeps = own && quorum_keys_may_wait(c, own);
     bool anew = !own || own->state == RING_JOINING || own->state == RING_REPLACED_DISPUTED ||
-                (own->state == RING_REPLACED && !keeps) ||
+                (own->state == RING_REPLACED && !keeps && c->view->orphans) ||
                 (own->state == RING_LEAVING && !(keeps && membership_is_voted(c)));
 
     return anew ? RING_JOINING : RING_SYNCING;
@@ -339,6 +340,13 @@ entry_serve(struct membership *c, usec_t now)
 static void
 entry_resync(struct membership *c, usec_t now)
 {
+    const struct ring_entry *own = membership_self_entry(c);
+
+    if (own && own->state == RING_REPLACED && c->view_ring_digest != c->digest) {
+        c->view_next = now; /* the choice needs the view of this ring */
+        membership_wake_by(c, now + 1);
+        return;
+    }
     membership_self_propose(c, CHANGE_RESYNC, state_for_resync(c), now);
 }
 

@@ -322,15 +322,19 @@ is_reserved(const struct judge *j, const struct call *write)
            (ledger_is_reserved(write->key) && write->began >= j->reserved_at);
 }
 
-/* True if a node has returned without its flash file while a demoted one was behind. It cannot tell
- * the values that it has lost from those that the other has missed. */
+/* True if a full node has returned while another one was behind. It cannot tell the values that it
+ * has evicted or lost from those that the other has missed. */
 static bool
 may_be_doubted(const struct judge *j, const struct call *write, const struct call *c)
 {
-    const struct episode *e = episode_find(j, is_any, write->began, c->ended);
+    const struct scenario *s = j->scenario;
+    bool has_returned = false;
 
-    return e != NULL && e->kind == FAILURE_DEMOTED && e->failure == FAILURE_POWER &&
-           e->ended <= c->ended && j->scenario->is_full && ledger_level(c->key) == LEVEL_ONE;
+    for (const struct episode *e = s->episode; e < s->episode + s->count; e++) {
+        has_returned |= (e->kind >= FAILURE_DEMOTED || e->kind == FAILURE_DEVICE_PAUSES) &&
+                        e->ended <= c->ended && write->began <= e->healed;
+    }
+    return has_returned && s->is_full && ledger_level(c->key) == LEVEL_ONE;
 }
 
 /* A set, touch, incr or append starts the time again for which an item stays. At level one, a

@@ -248,6 +248,29 @@ Test(membership_quorum, doubt_ends_once_the_keys_at_all_and_quorum_are_compared)
     cr_expect(not(state_of_node(1)->is_settled));
 }
 
+Test(membership_quorum, full_restart_serves_the_keys_before_the_rest_is_compared)
+{
+    static const struct pools locks = { .levels = 1u << WRITE_LEVEL_QUORUM };
+
+    for (int i = 0; i < 3; i++) {
+        set(i, "replicas", "3");
+        set(i, "write_levels", "lock:=quorum");
+        world.node[i].settings.pools = &locks;
+        world.node[i].has_disk = true;
+    }
+    cluster(3);
+    set(0, "join", "somewhere");
+    for (int i = 0; i < 3; i++) {
+        stop(i);
+    }
+    for (int i = 0; i < 3; i++) {
+        world.node[i].is_large = world.node[i].offers_late = true;
+        start_again(i);
+    }
+    pass(5 * SEC);
+    expect_all_ready();
+}
+
 /* Two nodes in each of three zones, with three replicas. Then the comparisons take for ever. */
 static void
 zones_with_a_large_cache(void)
@@ -291,6 +314,23 @@ Test(membership_quorum, deaths_in_two_zones_are_replaced_at_once)
     expect_all_ready();
     cr_expect(eq(int, shown(0, 3)->place, RING_REPLACED));
     cr_expect(eq(int, shown(0, 5)->place, RING_REPLACED));
+}
+
+Test(membership_quorum, lost_nodes_that_return_during_the_copying_take_their_places_back)
+{
+    for (int i = 0; i < 6; i++) {
+        set(i, "rereplicate_after", "1s");
+    }
+    zones_with_a_large_cache();
+    stop(4);
+    stop(5);
+    pass(10 * SEC);
+    cr_assert(eq(int, shown(0, 5)->place, RING_REPLACED));
+    start_again(4);
+    start_again(5);
+    pass(5 * SEC);
+    agree(6, 4);
+    cr_expect(is_ready(0) && is_ready(1) && is_ready(2) && is_ready(3));
 }
 
 Test(membership_quorum, lost_node_is_removed_only_after_its_successor_has_joined)
@@ -583,17 +623,23 @@ Test(membership_quorum, ring_with_unknown_voters_is_replaced)
     expect_all_ready();
 }
 
-/* The returning node leaves the ring at once, before the new owners have copied its keys. */
+/* The dead node leaves the ring before the new owners have copied its keys. */
 Test(membership_quorum, keys_are_orphaned_if_an_owner_fails_before_the_new_one_has_copied)
 {
+    for (int i = 0; i < 4; i++) {
+        set(i, "remove_dead_after", "3s");
+    }
     quorum_cluster(4, "2");
     world.node[0].copies_late = true;
     stop(3);
-    pass(10 * SEC);
+    pass(15 * SEC);
     start_again(3);
     pass(SEC);
     cr_assert(eq(uint, places(0), 3));
     cr_assert(eq(uint, view_quorum_orphaned_count(world.node[0].view), 0));
+    for (int i = 0; i < 4; i++) {
+        set(i, "remove_dead_after", "10m");
+    }
     partition("abaa");
     pass(10 * SEC);
     cr_expect(lt(uint, 0, view_quorum_orphaned_count(world.node[0].view)));

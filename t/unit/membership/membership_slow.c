@@ -87,6 +87,7 @@ Test(membership_slow, failing_device_keeps_the_keys_that_a_replaced_node_has_lef
 {
     for (int i = 0; i < 3; i++) {
         set(i, "rereplicate_after", "1s");
+        set(i, "remove_dead_after", "3s");
     }
     cluster_of(3, "2");
     world.node[1].copies_late = true;
