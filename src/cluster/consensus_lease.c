@@ -54,6 +54,17 @@ status_update(struct consensus *c)
     s->is_verified |= s->is_settled && h->settled > h->doubted && self_serves(c);
 }
 
+/* True if this node need not assume leases of which it does not know. Any majority of the next
+ * voters that has no new one is also a majority of the former ones, so it knows each lease. */
+static bool
+leases_are_known(const struct consensus *c, const struct vote_ring *next)
+{
+    const struct vote_ring *was = &c->status.ring;
+
+    return ring_plan_has_same_voters(next, was) ||
+           (consensus_self_index(c) >= 0 && (next->voter_count + 1) / 2 > was->voter_count / 2);
+}
+
 void
 consensus_lease_on_ring(struct consensus *c, const struct vote_ring *r, bool is_next, usec_t now)
 {
@@ -62,7 +73,7 @@ consensus_lease_on_ring(struct consensus *c, const struct vote_ring *r, bool is_
     struct voter_past past = {
         .entries = is_next ? c->entries : NULL,
         .was_clear = h->is_clear,
-        .has_same_voters = is_next && ring_plan_has_same_voters(r, &s->ring),
+        .knows_leases = is_next && leases_are_known(c, r),
     };
 
     voter_next_epoch(&c->voter, &past, now);

@@ -58,7 +58,7 @@ voter_next_epoch(struct voter *v, const struct voter_past *past, usec_t now)
     v->promised = v->accepted = 0;
     v->value = (struct vote_ring){ .generation = 0 };
     v->changes.count = 0;
-    if (!past->has_same_voters) {
+    if (!past->knows_leases) {
         v->assumed_until = now + VOTER_LEASE_OVER;
     }
     for (size_t i = 0; i < v->members.count; i++) {

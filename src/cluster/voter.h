@@ -47,7 +47,7 @@ MUST_CHECK err_t voter_set_members(struct voter *v, struct plan_members all);
 struct voter_past {
     const struct ring_entries *entries;   /* NULL: it has missed epochs */
     bool                       was_clear; /* no lease was in use with an even earlier ring */
-    bool                       has_same_voters;
+    bool                       knows_leases; /* else any member may still have one */
 };
 void voter_next_epoch(struct voter *v, const struct voter_past *past, usec_t now);
 

@@ -295,7 +295,8 @@ cluster_rules_quorum(struct slice cluster)
         return FINDING_quorum_few_nodes;
     }
     if (stat_rows_number(cluster, "orphaned") > 0) {
-        return FINDING_quorum_orphaned;
+        return stat_rows_says(cluster, "dead", "0") ? FINDING_quorum_resyncs
+                                                    : FINDING_quorum_orphaned;
     }
     return stat_rows_says(cluster, "epoch_pending", "yes") ? FINDING_quorum_unconfirmed
                                                            : FINDING_quorum_few_replicas;

@@ -111,6 +111,7 @@ round_restart(struct membership *c)
         has_parts &= n->state >= MEMBER_DEAD || member_can(&n->info, CAN_PRIORITY);
     }
     c->anti_entropy->part = has_parts ? VIEW_PART_PRIORITY : VIEW_PART_WHOLE;
+    c->anti_entropy->has_skipped &= c->anti_entropy->copied; /* then it offers nothing again */
     c->anti_entropy->copy_round++;
 }
 
@@ -145,10 +146,10 @@ membership_anti_entropy_request(struct membership *c, enum membership_reason rea
             s->misses_some = true;
             s->compare_round += reasons[reason].nodes == NODES_ALL;
         }
-        round_restart(c);
         c->tell_ready |= c->self.ready != 0;
         c->self.ready = 0;
         s->copied = s->caught_up = false;
+        round_restart(c);
         s->ring_missed = true;
     }
     c->view_stale = true;
@@ -284,10 +285,11 @@ bool
 membership_anti_entropy_may_lack_writes(const struct membership *c)
 {
     const struct membership_anti_entropy *s = c->anti_entropy;
-    bool is_in_rest = s->part == VIEW_PART_REST && !s->copied;
+    /* A record may stay unverified after its primary has it, while another replica resyncs. */
+    bool has_offered = (s->copied || s->part == VIEW_PART_REST) && !s->has_skipped;
 
-    return s->ring_missed || c->view->past_lost ||
-           (!is_in_rest && (s->misses_some || (s->was_away && s->unverified)));
+    return s->ring_missed || c->view->past_lost || (s->misses_some && s->part != VIEW_PART_REST) ||
+           (s->was_away && s->unverified && !has_offered);
 }
 
 bool
@@ -549,6 +551,7 @@ resync_instruct(struct membership *c, struct view *v)
     v->copies = (v->lacks || v->fills) && !membership_barrier_is_open(c) && !view_has_past(v)
                     ? s->copy_round
                     : 0;
+    s->has_skipped |= v->orphans;
     v->part = v->copies != 0 ? s->part : VIEW_PART_WHOLE;
     v->copies_all = s->misses_some;
     if (v->lacks) {

@@ -28,6 +28,7 @@ struct membership_anti_entropy {
     bool owns_orphans;      /* only a resyncing node may have some of its keys */
     /* The records. */
     bool unverified;      /* the store has such records */
+    bool has_skipped;     /* in this round, some had no serving owner to be offered to */
     bool was_away;        /* they may predate the time when this node began to serve */
     bool had_gap;         /* they may predate missed updates */
     bool keeps_deletions; /* a member may come back with old records */

@@ -85,7 +85,7 @@ __wrap_voter_next_epoch(struct voter *v, const struct voter_past *past, usec_t n
 {
     struct voter_past known = *past;
 
-    known.has_same_voters |= world.mutant == MUTANT_FORGETFUL;
+    known.knows_leases |= world.mutant == MUTANT_FORGETFUL;
     known.was_clear |= world.mutant == MUTANT_LAST_ONLY;
     __real_voter_next_epoch(v, &known, now);
 }

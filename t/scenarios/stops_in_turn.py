@@ -67,7 +67,7 @@ def early_node_waits_for_the_later_replica() -> None:
         c.until(lambda: write(c.node(1), records(b"new", 1)), "node 1 serves")
         c.all_store([1], records(b"new"))
         for node in c.running():
-            tap.ok(b"first" not in read(node, ended).values(), f"node {node.index} has no old value")
+            tap.ok(b"first" not in read(node, ended).values(), f"no old value at {node.index}")
         tap.ok(early.ctl("sync-status")[0] != 0, "node 0 is not in sync")
         c.restart(2)
         c.synced()

@@ -187,18 +187,36 @@ Test(membership_quorum, lease_of_a_node_that_refuses_connections_is_waited_for)
 Test(membership_quorum, returning_node_waits_while_another_has_records_to_offer)
 {
     quorum_cluster(3, "3");
+    for (int i = 0; i < 3; i++) {
+        stop(i);
+    }
+    set(0, "join", "somewhere");
+    world.node[1].has_disk = world.node[1].offers_late = world.node[1].copies_late = true;
+    start_again(1);
+    pass(5 * SEC);
+    start_again(2);
+    start_again(0);
+    pass(10 * SEC);
+    cr_assert(serving(1));
+    cr_expect(not(state_of_node(1)->is_agreed));
+    cr_expect(state_of_node(1)->is_overdue, "its commands are refused meanwhile");
+    world.node[1].offers_late = world.node[1].copies_late = false;
+    pass(2 * SEC);
+    expect_all_ready();
+}
+
+/* A record stays unverified until all its replicas have it, so until another node's resync ends. */
+Test(membership_quorum, records_that_the_primaries_have_seen_hold_up_no_key)
+{
+    quorum_cluster(3, "3");
     stop(1);
     stop(2);
     world.node[1].offers_late = true;
     start_again(1);
     start_again(2);
     pass(10 * SEC);
-    cr_assert(serving(2));
-    cr_expect(not(state_of_node(2)->is_agreed));
-    cr_expect(state_of_node(2)->is_overdue, "its commands are refused meanwhile");
+    cr_assert(serving(1) && serving(2));
     cr_expect(eq(u64, state_of_node(0)->ring.generation, 2), "most votes were lost");
-    world.node[1].offers_late = false;
-    pass(SEC);
     expect_all_ready();
 }
 

@@ -117,8 +117,8 @@ Test(copy_keep, share_grows_for_a_stopped_member_until_as_many_run_again)
     static const struct {
         const char *zones;
         double growth;
-    } steps[] = { { "aaaa", 1 },  { "aaas", 1 }, { "aaa", 4. / 3 }, { "aas", 4. / 3 },
-                  { "aa", 2 },    { "aaaa", 1 }, { "aaa", 1 } };
+    } steps[] = { { "aaaa", 1 }, { "aaas", 1 }, { "aaa", 4. / 3 }, { "aas", 4. / 3 },
+                  { "aa", 2 },   { "aaaa", 1 }, { "aaa", 1 } };
 
     for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
         follow(steps[i].zones, 2, MEMBER_LEFT, false);
