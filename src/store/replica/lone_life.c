@@ -44,7 +44,10 @@ store_step_lone_life(struct store_ctx *c, bool are_marked, unsigned budget)
     } else if (!are_marked && (s->lone & STORE_LONE_FORGETS) &&
                store_scan_kinds(c, &s->lone_cursor, budget, kinds, record_sweep, c)) {
         spin_lock(&s->flush_lock);
-        s->floor = s->flush_version = s->lone_cursor = s->flush_at = 0;
+        s->flush_at = 0;
+        s->flush_version = 0;
+        s->floor = 0;
+        s->lone_cursor = 0;
         prefix_rules_clear_locked(s);
         stub_save_flush_locked(s);
         spin_unlock(&s->flush_lock);
