@@ -247,8 +247,8 @@ Test(membership_stopped, nodes_that_start_together_serve_in_the_reverse_order_of
     for (usec_t until = world.now + 20 * SEC; !serving(0); pass(MSEC)) {
         cr_assert(lt(i64, world.now, until));
         for (int i = 0; i < 4; i++) {
-            cr_assert(!view_is_serving(world.node[i].view) ||
-                          view_is_serving(world.node[i + 1].view),
+            cr_assert(view_is_serving(world.node[i + 1].view) ||
+                          !view_is_serving(world.node[i].view),
                       "node %d", i);
         }
     }
