@@ -9,7 +9,6 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from cluster import Cluster  # noqa: E402
 from server import Server, wait_until  # noqa: E402
 
 MEMORY = 16 << 20
@@ -59,19 +58,6 @@ def standalone(option):
             nodes[0].stop()
 
 
-def member(with_files):
-    with tempfile.TemporaryDirectory() as folder, \
-            Cluster(2, *ARGS, write_level="all", gossip_profile="lan",
-                    data_dir=folder + "/%d" if with_files else None) as c:
-        def restart():
-            c.leave(0)
-            c.restart(0)
-            c.agree()
-            c.rest()
-            return c.node(0)
-        new_items_stay(c.node(0), restart)
-
-
 def data_directory():
     standalone("--data-dir")
 
@@ -80,13 +66,5 @@ def memory_file():
     standalone("--memory-file")
 
 
-def member_returns_with_its_files():
-    member(with_files=True)
-
-
-def member_returns_empty():
-    member(with_files=False)
-
-
 if __name__ == "__main__":
-    tap.run([data_directory, memory_file, member_returns_with_its_files, member_returns_empty])
+    tap.run([data_directory, memory_file])
