@@ -25,8 +25,8 @@
 
 /* A node that has resynced waits for a settled ring, so that it can serve quorum keys at once. It
  * waits until the primaries have compared, and then for this long: their last offers may in turn
- * wait for its takeover. The commands at a node that has just taken over outlast two such waits. */
-#define SETTLE_WAIT  (2 * EPOCH_WAIT / 5)
+ * wait for its takeover. */
+#define SETTLE_WAIT  USEC_PER_SEC
 #define SETTLE_EVERY (20 * USEC_PER_MSEC)
 
 #define MEMBERS_EVERY USEC_PER_SEC /* without a lease: checks for unknown voters */

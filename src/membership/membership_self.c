@@ -317,15 +317,16 @@ quorum_keys_may_wait(const struct membership *c, const struct ring_entry *own)
 
 /* Returns the ring state for the resync. A replaced node takes its place back, because the next
  * owners of its keys may still be copying them. It joins as a new one only if some keys have lost
- * all owners: it would leave those without a primary. A node that was draining joins as a new one
- * too: without voters, the news of its removal may be late. */
+ * all owners, or if quorum writes would need it at once. A node that was draining joins as a new
+ * one too: without voters, the news of its removal may be late. */
 static enum ring_state
 state_for_resync(const struct membership *c)
 {
     const struct ring_entry *own = membership_self_entry(c);
     bool keeps = own && quorum_keys_may_wait(c, own);
+    bool is_needed = c->view->quorum.is_used && c->view->replicas < 3; /* before it has links */
     bool anew = !own || own->state == RING_JOINING || own->state == RING_REPLACED_DISPUTED ||
-                (own->state == RING_REPLACED && !keeps && c->view->orphans) ||
+                (own->state == RING_REPLACED && !keeps && (c->view->orphans || is_needed)) ||
                 (own->state == RING_LEAVING && !(keeps && membership_is_voted(c)));
 
     return anew ? RING_JOINING : RING_SYNCING;
