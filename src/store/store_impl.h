@@ -32,7 +32,7 @@
 
 #define STOCK_MAX       8u   /* free chunks a thread keeps per class */
 #define STOCK_CHUNK_MAX 1024 /* bytes; larger chunks are not kept */
-#define LOADED_STEPS    2688u /* 64 for each doubling of a time in ms */
+#define DATED_AGES      1024u /* epochs; a power of two */
 #define KEYS_STEP       16   /* batch size for updates of the table's key count */
 
 #define VERSION_MS_SHIFT 20 /* the bits above are milliseconds */
@@ -298,11 +298,10 @@ struct store {
     _Atomic uint64_t lone_until; /* records up to this version yield */
     uint64_t lone_cursor;
     struct {
-        _Atomic uint64_t version; /* the highest of the last run; it is set last */
-        uint32_t epoch, sampled;
-        usec_t at;               /* time of day */
-        float age[LOADED_STEPS]; /* in that epoch, by the time since the last use */
-    } loaded;                    /* store_date_loaded() */
+        _Atomic uint64_t version;            /* the highest that is dated; it is set last */
+        _Atomic uint32_t epoch, first_epoch; /* of the last dating, and of the one after the load */
+        _Atomic usec_t since[DATED_AGES];    /* by age: a use before this time of day is older */
+    } dated;                                 /* store_date_loaded(), store_date_resynced() */
 };
 
 /* Judges an item that is not flushed. */

@@ -411,5 +411,8 @@ bool store_next_evicted(struct store_ctx *c, struct store_evicted *ret);
 /* For a ctx that only loads records while its time stands still. The queue then grows beyond
  * STORE_GONE_MAX, and page moves do not wait for tuning.move_window. */
 void store_begin_recovery(struct store_ctx *c);
-/* Call once after all files are loaded. Gives each item the age of the bytes used after it. */
+/* Call once after all files are loaded. Gives each item the age of the bytes that were written
+ * after its last known use: a write, a touch, or a read in this store or its memory file. */
 void store_date_loaded(struct store_ctx *c);
+/* The same after a resync, while other threads use the store. One thread at a time. */
+void store_date_resynced(struct store_ctx *c);

@@ -1,9 +1,11 @@
 #include "store/evict/evict_rank.h"
+#include "base/buf.h"
 #include "store/compress/compressed_item.h"
 #include "store/evict/pool_limits.h"
 #include "store/store_sizing.h"
 
 #include <math.h>
+#include <stdlib.h>
 
 /* Worth at age 0 of the groups in evict_rank.h.  The groups are far apart at any age. */
 #define WORTH_SPARE     3.2e-19f
@@ -17,69 +19,118 @@
 #define EXCESS_MIN    3.2e-10f
 #define EXCESS_MAX    1.3e6f
 
-#define LOADED_BUCKETS  4096u /* of the hash table, as a sample */
+#define DATED_BUCKETS   4096u /* of the hash table, as a sample */
 #define STUB_RATIO_MAX  1024u
 #define FLUSH_BYTES_MAX (256u << 10)
 
-/* Returns the step of the time from a loaded record's last known use to the end of the load.
- * Only a memory file has accesses from before the start. */
-static unsigned
-loaded_step(const struct store *s, uint64_t version, uint32_t touches, uint32_t second)
-{
-    usec_t used = touch_latest(version, touches);
-    usec_t read = (s->epoch + second) * USEC_PER_SEC;
+struct dated_write {
+    usec_t time; /* of day */
+    uint64_t bytes;
+};
 
-    used = read + USEC_PER_SEC <= s->config.start && store_wall(s, read) > used
-               ? store_wall(s, read) : used;
-    return (unsigned)(64 * log2f(fmaxf((float)(s->loaded.at - used) / 1000, 1))) % LOADED_STEPS;
+static void
+dated_write_add(void *sample, const struct store_record *r, uint8_t class_id)
+{
+    bool counts = !r->tombstone && r->standing != STORE_SPARE;
+    struct dated_write w = { store_time_of(r->version),
+                             counts ? sizeof(struct item) + r->key.len + r->value.len : 0 };
+
+    (void)class_id;
+    (void)!buf_add(sample, &w, sizeof w); /* without memory, the sample is smaller */
+}
+
+static int
+dated_write_compare(const void *a, const void *b)
+{
+    const struct dated_write *x = a, *y = b;
+
+    return (x->time < y->time) - (x->time > y->time); /* the newest first */
 }
 
 static void
-loaded_count(void *arg, const struct store_record *r, uint8_t class_id)
+surveys_expire(struct store *s)
 {
-    struct store *s = arg;
+    atomic_store_explicit(&s->victim_worth, 0, memory_order_relaxed);
+    for (unsigned id = 1; id <= s->slab.table.count; id++) {
+        evict_survey_expire(s, &s->slab.classes[id]);
+    }
+}
 
-    (void)class_id;
-    s->loaded.age[loaded_step(s, r->version, r->touches, r->accessed)] +=
-        (float)(sizeof(struct item) + r->key.len + r->value.len);
-    s->loaded.sampled++;
+/* Dates the items up to that version, from a sample of the times and sizes of their writes. */
+static void
+items_date(struct store_ctx *c, uint64_t version)
+{
+    struct store *s = c->store;
+    struct buf sample = { 0 };
+    uint64_t epoch_bytes = s->slab.limit / ITEM_AGE_TURNOVER + 1, bytes = 0;
+
+    (void)store_scan_kinds(c, &(uint64_t){ 0 }, DATED_BUCKETS, STORE_ANY | STORE_NO_VALUES,
+                           dated_write_add, &sample);
+    struct dated_write *w = (void *)sample.ptr;
+    size_t count = sample.len / sizeof *w, taken = 0;
+
+    if (count == 0) {
+        return;
+    }
+    qsort(w, count, sizeof *w, dated_write_compare);
+    double step = (double)epoch_bytes * (double)count / (double)(store_key_count(s) + 1);
+
+    for (unsigned age = 0; age < DATED_AGES; age++) {
+        while (taken < count && (double)bytes < (age + 1) * step) {
+            bytes += w[taken++].bytes;
+        }
+        s->dated.since[age] = (double)bytes < (age + 1) * step ? 0 : w[taken - 1].time;
+    }
+    buf_free(&sample);
+    /* All later accesses get a later epoch. */
+    (void)item_age_advance(&s->age, epoch_bytes, s->slab.limit, c->sec, c->now);
+    s->epoch_steps = atomic_load(&s->bulk_steps);
+    s->dated.epoch = item_age_epoch(&s->age);
+    s->dated.version = version;
+    surveys_expire(s);
 }
 
 void
 store_date_loaded(struct store_ctx *c)
 {
-    struct store *s = c->store;
-    size_t limit = s->slab.limit;
-    float bytes = 0;
+    items_date(c, c->store->removed);
+    c->store->dated.first_epoch = c->store->dated.epoch;
+}
 
-    s->loaded.at = store_time_of(c->wall);
-    (void)store_scan_kinds(c, &(uint64_t){ 0 }, LOADED_BUCKETS, STORE_ANY | STORE_NO_VALUES,
-                           loaded_count, s);
-    if (s->loaded.sampled > 0) {
-        for (unsigned i = 0; i < LOADED_STEPS; i++) {
-            bytes += s->loaded.age[i] * (float)store_key_count(s) / (float)s->loaded.sampled;
-            s->loaded.age[i] = fminf(bytes * ITEM_AGE_TURNOVER / (float)limit, STAMP_EPOCHS);
-        }
-        /* All later accesses get a later epoch. */
-        (void)item_age_advance(&s->age, limit / ITEM_AGE_TURNOVER + 1, limit, c->sec, c->now);
-        s->loaded.epoch = item_age_epoch(&s->age);
-        s->loaded.version = s->removed;
-    }
+void
+store_date_resynced(struct store_ctx *c)
+{
+    items_date(c, store_last_version(c));
 }
 
 uint32_t
 evict_rank_age(const struct store *s, const struct item *it, uint32_t seen, uint32_t now)
 {
-    uint32_t age = item_age_of(&s->age, seen, now), since;
+    uint32_t age = item_age_of(&s->age, seen, now), dated = 0;
     uint64_t version = item_load_version(it);
 
-    if (version > s->loaded.version || age <= (since = item_age_epoch(&s->age) - s->loaded.epoch)) {
+    if (version > s->dated.version) {
         return age;
     }
-    uint32_t touches = item_ext(it, item_meta(it)).touches;
+    uint32_t from = s->dated.epoch, epoch = item_age_epoch(&s->age);
 
-    age = (uint32_t)s->loaded.age[loaded_step(s, version, touches, item_age_second(seen, now))];
-    return since + age < ITEM_AGE_MAX ? since + age : ITEM_AGE_MAX;
+    if (age <= epoch - from) {
+        return age;
+    }
+    usec_t used = touch_latest(version, item_ext(it, item_meta(it)).touches);
+    usec_t read = (s->epoch + item_age_second(seen, now)) * USEC_PER_SEC;
+    bool is_read = seen_is_fetched(seen);
+
+    /* Only a memory file has reads from before the start. */
+    if (is_read && read + USEC_PER_SEC <= s->config.start && store_wall(s, read) > used) {
+        used = store_wall(s, read);
+    }
+    for (uint32_t step = DATED_AGES / 2; step > 0; step /= 2) {
+        dated += s->dated.since[dated + step - 1] > used ? step : 0;
+    }
+    dated = epoch - from + dated < ITEM_AGE_MAX ? epoch - from + dated : ITEM_AGE_MAX;
+    /* The stamp of an item that clients have read since the load may tell of a later use. */
+    return is_read && age <= epoch - s->dated.first_epoch && age < dated ? age : dated;
 }
 
 /* A SHORT item cannot be given the age of a bulk record.  It gains that age while a bulk transfer
@@ -270,11 +321,7 @@ evict_rank_set_order(struct store *s, bool by_age)
         return;
     }
     atomic_store_explicit(&s->age_leads, by_age, memory_order_relaxed);
-    /* The worths of the two orders cannot be compared. */
-    atomic_store_explicit(&s->victim_worth, 0, memory_order_relaxed);
-    for (unsigned id = 1; id <= s->slab.table.count; id++) {
-        evict_survey_expire(s, &s->slab.classes[id]);
-    }
+    surveys_expire(s); /* the worths of the two orders cannot be compared */
 }
 
 bool

@@ -38,7 +38,7 @@
 uint64_t evict_rank_of(struct store_ctx *c, const struct item *it);
 /* The same for a move to flash, which is allowed where eviction is not (-M). */
 uint64_t evict_rank_to_spill(struct store_ctx *c, const struct item *it);
-/* As item_age_of(), but also right for an item that is unused since store_date_loaded(). */
+/* As item_age_of(), but also right for an item that is unused since it was dated. */
 uint32_t evict_rank_age(const struct store *s, const struct item *it, uint32_t seen, uint32_t now);
 /* Returns the worth in a rank; the ratio of two is meaningful. */
 static inline float

@@ -7,7 +7,8 @@
  * A bulk transfer writes much memory in a moment, and does not advance the clock of ages. Its
  * records come without an age. They get one from their reads, or from their version if they are
  * dated and were just written. Otherwise only STORE_MOVED records with many reads start within the
- * window. A record at all or quorum is new if it was so on its primary.
+ * window. A record at all or quorum is new if it was so on its primary. On a node that does not
+ * serve yet, these ages last only until store_date_resynced().
  *
  * Tested in t/unit/store/replica/standing.c.
  */
@@ -296,8 +297,11 @@ standing_reprieve(struct store_ctx *c, const struct item_lock *g)
         return false;
     }
     /* An unread item of the primary has about this age too, and is evicted soon. */
-    age = item_age_of(a, seen, c->sec) * 3 / 4;
+    age = evict_rank_age(c->store, g->it, seen, c->sec) * 3 / 4;
     age = (seen & SEEN_FREQ_MASK) == 0 && age >= REPRIEVE_AGE && age < STAMP_EPOCHS ? age : 0;
+    if (evict_rank_age(c->store, g->it, item_age_stamp_before(a, age, c->sec), c->sec) > age) {
+        age = 0; /* a stamp from before the item was dated has no effect */
+    }
     item_age_set_seen(a, g->it, g->meta,
                       item_age_stamp_before(a, age, c->sec) | (seen & SEEN_FREQ_MASK));
     c->lost_picks = true;

@@ -97,7 +97,12 @@ txn_confirm(struct store_txn *t, struct store_record *r)
     if (ret != STORE_MERGED) {
         return ret;
     }
-    if (t->raw == NULL || !raw_takes(t, r)) {
+    if (t->raw == NULL) {
+        return STORE_MISSING;
+    }
+    /* The item keeps its age, unless it has missed a touch. */
+    r->is_new = r->is_new && r->touches != item_ext(t->raw, item_meta(t->raw)).touches;
+    if (!raw_takes(t, r)) {
         return STORE_MISSING;
     }
     verify_set_marks(t->ctx, t->raw, 0);

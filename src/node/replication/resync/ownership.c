@@ -192,6 +192,10 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
     struct sweep s = { .node = n, .view = v, .ctx = ctx };
     bool more = store_keep_deletions(ctx, v->keeps_deletions, budget);
 
+    if (view_is_serving(v) && !walk->has_served) {
+        store_date_resynced(ctx);
+    }
+    walk->has_served = view_is_serving(v);
     if (v->self == VIEW_NO_NODE || v->node[v->self].info.phase == PHASE_JOINING) {
         return more;
     }

@@ -10,6 +10,8 @@
  * The same walk ranks the records by their new roles (copy_role.h). It skips the groups of keys in
  * which, by their partitions, no record needs either.
  *
+ * When the node begins to serve, this module has the store date its items for eviction.
+ *
  * Tested in t/unit/node/forward/forward.c and in the simulator (t/sim).
  */
 #pragma once
@@ -24,6 +26,7 @@ struct ownership_cursor {
     uint64_t cursor;
     uint64_t roles_ring;  /* ring_number of the walk that adapts copies to it (copy_role.h) */
     unsigned groups;      /* that the walk has to look at (store_group_of()); 0: none is due */
+    bool     has_served;  /* in the last view */
     uint8_t  role[CLUSTER_PARTITIONS]; /* enum copy_role in that ring */
 };
 

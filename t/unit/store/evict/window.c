@@ -118,43 +118,76 @@ Test(window, items_of_any_size_and_any_reads_stay_beside_any_load, LONG_ONLY)
     }
 }
 
-/* Loads the keys as a recovery does. They were written a millisecond apart, from that time. */
+enum source { FROM_OWN_FILES, FROM_MEMBERS_FILES, FROM_RESYNC };
+
+/* Loads keys that were written 10 microseconds apart, from that time. In a resync, all are marked
+ * as new, as by a primary that has just kept them as copies. */
 static void
-keys_recover(struct load_keys k, usec_t time, bool in_cluster)
+keys_recover(struct load_keys k, usec_t time, enum source from)
 {
+    static const uint8_t standing[] = { STORE_WRITTEN, STORE_MOVED, STORE_KEPT };
     static char data[20000];
 
     for (int n = 0; n < k.count; n++) {
         struct store_record r = { .key = engine_text(load_key(k, n)),
                                   .value = slice_of(data, k.size),
-                                  .version = store_version_at(e.store, time + n * USEC_PER_MSEC),
+                                  .version = store_version_at(e.store, time + n * 10),
                                   .frequency = k.letter == 'o' ? 3 : 0,
-                                  .standing = in_cluster ? STORE_MOVED : STORE_WRITTEN,
-                                  .is_bulk = in_cluster };
+                                  .standing = standing[from],
+                                  .is_bulk = from != FROM_OWN_FILES,
+                                  .is_new = from == FROM_RESYNC };
 
-        store_resume(e.ctx, r.version);
+        if (from != FROM_RESYNC) {
+            store_resume(e.ctx, r.version);
+        }
         cr_assert_eq(store_merge(e.ctx, &r), STORE_MERGED);
     }
 }
 
-/* The files have the newest items first, and the old ones were read often. */
+/* The newest items come first, and the old ones were read often. */
 Test(window, new_items_from_before_and_after_a_restart_stay)
 {
-    struct load_keys old = load_keys_of('o', 1000, 6);
+    static const struct {
+        const char *why;
+        enum source old, before;
+        uint32_t old_size;
+        double old_megabytes, stopped_seconds;
+    } rows[] = {
+        { "a single node", FROM_OWN_FILES, FROM_OWN_FILES, 1000, 6, 10 },
+        { "a member", FROM_MEMBERS_FILES, FROM_MEMBERS_FILES, 1000, 6, 10 },
+        { "a stop that dwarfs the writes", FROM_OWN_FILES, FROM_OWN_FILES, 1000, 6, 3600 },
+        { "a member that has missed the new items", FROM_MEMBERS_FILES, FROM_RESYNC, 1000, 6, 10 },
+        { "a member without files", FROM_RESYNC, FROM_RESYNC, 1000, 6, 10 },
+        { "short items take no age from a record", FROM_RESYNC, FROM_RESYNC, 40, 3.6, 10 },
+    };
     struct load_keys before = load_keys_of('b', 20000, 0.8);
     struct load_keys after = load_keys_of('a', 20000, 2);
 
-    for (int in_cluster = 0; in_cluster < 2; in_cluster++) {
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct load_keys old = load_keys_of('o', rows[i].old_size, rows[i].old_megabytes);
+
         teardown();
         setup();
-        engine_pass(&e, 20);
-        keys_recover(before, e.now - 10 * USEC_PER_SEC, in_cluster);
-        keys_recover(old, e.now - 20 * USEC_PER_SEC, in_cluster);
-        store_date_loaded(e.ctx);
+        usec_t began = e.now;
+
+        engine_pass(&e, 2 + rows[i].stopped_seconds);
+        for (int is_resync = 0; is_resync < 2; is_resync++) {
+            if ((rows[i].before == FROM_RESYNC) == is_resync) {
+                keys_recover(before, began + old.count * 10, rows[i].before);
+            }
+            if ((rows[i].old == FROM_RESYNC) == is_resync) {
+                keys_recover(old, began, rows[i].old);
+            }
+            if (!is_resync) {
+                store_date_loaded(e.ctx);
+            } else if (rows[i].before != FROM_OWN_FILES) {
+                store_date_resynced(e.ctx);
+            }
+        }
         load_set_all(&e, after);
-        cr_assert_gt(engine_metric(&e, M_EVICTIONS), 0);
-        cr_expect_eq(load_all(&e, before, load_read), 100, "in a cluster: %d", in_cluster);
-        cr_expect_eq(load_all(&e, after, load_read), 100, "in a cluster: %d", in_cluster);
+        cr_assert_gt(engine_metric(&e, M_EVICTIONS), 0, "%s", rows[i].why);
+        cr_expect_eq(load_all(&e, before, load_read), 100, "%s", rows[i].why);
+        cr_expect_eq(load_all(&e, after, load_read), 100, "%s", rows[i].why);
     }
 }
 
