@@ -64,7 +64,7 @@ copy_stays_locked(struct copy_keep *q, struct slice key, uint64_t hash, bool is_
         !view_holds(v, key, hash)) {
         return false;
     }
-    bool stays = !is_evicted && copy_keep_room(q) != COPY_KEEP_NONE;
+    bool stays = !is_evicted && view_is_serving(v) && copy_keep_room(q) != COPY_KEEP_NONE;
 
     /* A node without keys of its own would evict a copy for each one that it fetches again. */
     if (is_evicted && !view_is_serving(v)) {

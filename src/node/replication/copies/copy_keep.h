@@ -12,6 +12,9 @@
  * unless they are new. If that does not help, as on a much smaller node, it evicts the copies.
  * replica_heat.c measures the share of its own keys.
  *
+ * A copy that stays counts as young again, so that one of the node's own keys goes instead. A node
+ * that does not serve has none, and would end up evicting new copies. So it evicts by rank alone.
+ *
  * Tested in t/unit/node/replication/copies/full_cluster.c.
  */
 #pragma once

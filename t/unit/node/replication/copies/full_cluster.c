@@ -602,6 +602,28 @@ Test(full_cluster, node_that_has_evicted_copies_before_its_takeover_compares, LO
     cr_expect(eq(uint, m.node[1].node->gap, GAP_EVICTED));
 }
 
+/* Node 1 has only copies, and less memory than their primary. */
+Test(full_cluster, node_that_does_not_serve_evicts_old_copies_before_new_ones)
+{
+    unsigned kept = 0;
+    char key[32];
+
+    begin(2, "write_level=all");
+    cr_assert(store_set_limit(m.node[0].node->store, 8u << 20));
+    m.place[1] = RING_SYNCING;
+    mesh_settle(&m);
+    fill(FITS);
+    for (unsigned i = 0; i < 60; i++) {
+        snprintf(key, sizeof key, "new%u", i);
+        set_as(key, 20 * VALUE, 'n');
+    }
+    for (unsigned i = 0; i < 60; i++) {
+        snprintf(key, sizeof key, "new%u", i);
+        kept += holds(1, key);
+    }
+    cr_expect(eq(uint, kept, 60));
+}
+
 Test(full_cluster, small_replica_keeps_room_for_its_own_keys, LONG_ONLY)
 {
     begin(2, "write_level=all");
