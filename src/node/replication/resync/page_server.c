@@ -88,15 +88,17 @@ page_heat(const struct page *p, const struct store_record *r)
 }
 
 /* At level one, the new keys of all primaries together would displace the hot ones. But a new
- * placement moves most keys, which would then all count as old. */
+ * placement moves most keys, which would then all count as old. And a full node that returns with
+ * its records would decline all that it has missed. */
 static bool
 page_marks_new(const struct page *p, const struct store_record *r)
 {
     const struct worker *w = p->d->worker;
+    const struct view_node *to = &w->view->node[p->query.target];
 
-    return r->is_new && member_can(&w->view->node[p->query.target].info, CAN_AGES) &&
+    return r->is_new && member_can(&to->info, CAN_AGES) &&
            (write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE ||
-            (w->view->is_reshaping &&
+            ((w->view->is_reshaping || (!to->serving && p->query.resync.since != 0)) &&
              copy_role_leads(w->view, p->query.target, r->key, store_hash(r->key))));
 }
 
