@@ -9,6 +9,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
+from cluster import Cluster  # noqa: E402
 from server import Server, wait_until  # noqa: E402
 
 MEMORY = 16 << 20
@@ -33,15 +34,17 @@ def write(node, prefix, size, share, reads=0):
     return keys
 
 
-def new_items_stay(node, restart):
-    write(node, b"old", 1000, 1.3, reads=3)
-    before = write(node, b"before", 20000, 0.1)
-    node = restart()
+def new_items_stay(node, restart, later=0.25, scale=1):
+    """restart() returns a node, and the keys written meanwhile. scale: nodes that share a write."""
+    write(node, b"old", 1000, 1.3 * scale, reads=3)
+    before = write(node, b"before", 20000, 0.1 * scale)
+    node, during = restart()
     wait_until(lambda: node.once(b"set k 0 0 1\r\nx\r\n") == b"STORED\r\n")
-    after = write(node, b"after", 20000, 0.25)
-    for keys, when in (before, "before"), (after, "after"):
-        hits = ask_all(node, [b"mg %s q\r\n" % key for key in keys])
-        tap.is_(len(hits), len(keys), f"the items from {when} the restart stay")
+    after = write(node, b"after", 20000, later * scale)
+    for keys, when in (before, "before"), (during, "during"), (after, "after"):
+        if keys:
+            hits = ask_all(node, [b"mg %s q\r\n" % key for key in keys])
+            tap.is_(len(hits), len(keys), f"the items from {when} the restart stay")
 
 
 def standalone(option):
@@ -51,11 +54,29 @@ def standalone(option):
         def restart():
             nodes[0].stop()
             nodes[0] = Server(*ARGS, option, folder + "/files")
-            return nodes[0]
+            return nodes[0], []
         try:
             new_items_stay(nodes[0], restart)
         finally:
             nodes[0].stop()
+
+
+def members(restarted, option=None, missed=0, level="all"):
+    """missed: the share of the memory that is written during each stop."""
+    with tempfile.TemporaryDirectory() as folder, \
+            Cluster(2, *ARGS, write_level=level, gossip_profile="lan",
+                    **{option: folder + "/%d"} if option else {}) as c:
+        def restart():
+            during = []
+            for index in restarted:
+                c.leave(index)
+                during += write(c.node(1 - index), b"during%d:" % index, 20000, missed)
+                c.restart(index)
+                c.agree()
+                c.rest()
+            return c.node(0), during
+        new_items_stay(c.node(0), restart, later=0.25 - missed * len(restarted),
+                       scale=2 if level == "one" else 1)
 
 
 def data_directory():
@@ -66,5 +87,27 @@ def memory_file():
     standalone("--memory-file")
 
 
+def member_returns_with_its_files():
+    members([0], "data_dir")
+
+
+def member_returns_empty():
+    members([0])
+
+
+def rolling_restart_with_memory_files():
+    members([0, 1], "memory_file", missed=0.1)
+
+
+def member_at_level_one_takes_what_it_has_missed():
+    members([0], "memory_file", missed=0.1, level="one")
+
+
+def rolling_restart_without_files():
+    members([0, 1])
+
+
 if __name__ == "__main__":
-    tap.run([data_directory, memory_file])
+    tap.run([data_directory, memory_file, member_returns_with_its_files, member_returns_empty,
+             rolling_restart_with_memory_files, member_at_level_one_takes_what_it_has_missed,
+             rolling_restart_without_files])
