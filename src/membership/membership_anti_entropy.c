@@ -205,7 +205,7 @@ round_end(struct membership *c, usec_t now)
 {
     struct membership_anti_entropy *s = c->anti_entropy;
 
-    c->view_stale = true;
+    c->view_stale = s->has_judged = true;
     if (s->part == VIEW_PART_PRIORITY) {
         s->part = VIEW_PART_REST;
         s->copy_round++;
@@ -265,6 +265,15 @@ bool
 membership_anti_entropy_was_away(const struct membership *c)
 {
     return c->anti_entropy->was_away;
+}
+
+bool
+membership_anti_entropy_may_serve_first(const struct membership *c)
+{
+    const struct membership_anti_entropy *s = c->anti_entropy;
+
+    return !c->restore.left || s->has_judged ||
+           (c->self.phase != PHASE_JOINING && !s->ring_missed && !view_has_past(c->view));
 }
 
 bool
@@ -574,6 +583,7 @@ membership_anti_entropy_instruct(struct membership *c, struct view *v)
                                                : whole_at;
     v->unflushed_at = s->merges ? s->clustered_at : v->split_at;
     v->grown_at = s->grown_at;
+    v->left = s->has_judged ? NULL : c->restore.left;
     v->was_away = s->was_away;
     v->has_missed = s->was_away || s->had_gap;
     v->keeps_deletions = s->keeps_deletions;

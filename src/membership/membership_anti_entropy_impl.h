@@ -29,6 +29,7 @@ struct membership_anti_entropy {
     /* The records. */
     bool unverified;      /* the store has such records */
     bool has_skipped;     /* in this round, some had no serving owner to be offered to */
+    bool has_judged;      /* all those of its last run above level one have had a verdict */
     bool was_away;        /* they may predate the time when this node began to serve */
     bool had_gap;         /* they may predate missed updates */
     bool keeps_deletions; /* a member may come back with old records */

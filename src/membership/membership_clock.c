@@ -83,6 +83,19 @@ member_find_here(const struct membership *c, node_id id, struct swim_member *ret
            (ret->state == MEMBER_ALIVE || ret->state == MEMBER_SUSPECT);
 }
 
+/* A member's writes may have versions that seem older by so much. */
+static void
+lag_note(struct membership *c, node_id from, usec_t lag)
+{
+    struct swim_member slowest;
+
+    if (from == c->clock.slowest || lag > atomic_load(&c->node->skew.lag) ||
+        !member_find_here(c, c->clock.slowest, &slowest)) {
+        c->clock.slowest = from;
+        atomic_store(&c->node->skew.lag, lag > 0 ? lag : 0);
+    }
+}
+
 void
 membership_clock_received(struct membership *c, node_id from, const struct gossip_message *m,
                           usec_t now)
@@ -95,6 +108,7 @@ membership_clock_received(struct membership *c, node_id from, const struct gossi
         return;
     }
     ahead = m->stamp - membership_clock_wall(c, node_time(c->node, now));
+    lag_note(c, from, membership_clock_past(c, node_time(c->node, now)) - m->stamp);
     if (max == 0 || ahead <= max) {
         store_accept(c->node->store, m->digest, node_time(c->node, now));
     }

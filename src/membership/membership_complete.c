@@ -10,6 +10,7 @@
  */
 #include "cluster/view_quorum.h"
 #include "membership/membership_impl.h"
+#include "node/core/node.h"
 #include <string.h>
 
 void
@@ -33,6 +34,9 @@ membership_data_is_damaged(struct membership *c)
 {
     complete_forget(c, c->complete.came_from);
     c->stand_in.last_ring = 0;
+    if (c->node) {
+        c->node->delivered_until = 0;
+    }
 }
 
 void

@@ -37,7 +37,13 @@ lapse_step(struct membership *c, struct membership_lapse *l, bool is_informed, b
 {
     bool has_cause = late || !is_informed || c->anti_entropy->unverified || view_has_past(c->view);
     bool was_open = l->is_open, was_clear = !was_open && !late && l->cause_at != 0;
+    usec_t delivered = c->node ? atomic_load(&c->node->delivered_until) : 0;
 
+    /* The next failure may come before the lapse has ended, and must not prolong the old one. */
+    if (was_open && !has_cause && delivered > l->clear_at + MEMBERSHIP_NEWS_FRESH) {
+        l->clear_at = delivered;
+        c->view_stale = true;
+    }
     l->cause_at = has_cause ? now : l->cause_at;
     l->is_open =
         has_cause || (was_open && now - l->cause_at < membership_scale(c, MEMBERSHIP_NEWS_FRESH));
@@ -75,7 +81,7 @@ records_step(struct membership *c)
     } else if (s->was_away && view_is_serving(c->view) && !view_has_past(c->view) &&
                !s->unverified) {
         s->was_away = false;
-        c->view_stale = true;
+        c->view_stale = s->has_judged = true;
     }
     if (s->had_gap && membership_anti_entropy_is_verified(c)) {
         s->had_gap = false;

@@ -380,6 +380,9 @@ bool membership_anti_entropy_is_comparing(const struct membership *c);
 void membership_anti_entropy_on_levels(struct membership *c);
 /* True from a join or resync until this node serves, and has verified its earlier records. */
 bool membership_anti_entropy_was_away(const struct membership *c);
+/* True if it may serve although no round has verified or dropped the records of its last run. With
+ * view->left, the ownership walk has to hide them first. */
+bool membership_anti_entropy_may_serve_first(const struct membership *c);
 /* True if the store has unverified records. */
 bool membership_anti_entropy_has_unverified(const struct membership *c);
 /* True if it has none, and no comparison or ownership walk is due or running. */
@@ -472,6 +475,8 @@ void membership_leave_allow_transfer(struct membership *c, usec_t now);
 void membership_takeover_on_progress(struct membership *c, const struct membership_progress *work,
                                      usec_t now);
 void membership_leave_step(struct membership *c, usec_t now);
+/* True if this node stops, has ceased to serve, and the owners that serve have all its writes. */
+bool membership_leave_has_handed_over(const struct membership *c);
 /* True if the member seems to have stopped with the whole cluster, which needs no failover. */
 bool membership_leave_is_shutdown(const struct membership *c, const struct swim_member *m);
 

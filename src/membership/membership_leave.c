@@ -499,6 +499,22 @@ hand_over_goes_on(struct membership *c, usec_t now)
            !membership_is_due(c, c->ring_changed_at + REPLY_WAIT, now);
 }
 
+bool
+membership_leave_has_handed_over(const struct membership *c)
+{
+    const struct view *v = c->view;
+
+    /* Two nodes that stop at once must not each count on the other. */
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        if (n->serving && n->info.weight > 0 && (n->state != MEMBER_ALIVE || !node_stays(c, n))) {
+            return false;
+        }
+    }
+    return c->stop.stage > STOP_ANNOUNCED && c->stop.noted == 0 && !v->has_missed &&
+           !membership_anti_entropy_is_comparing(c) && membership_others_serve(c) &&
+           !copies_are_due(c);
+}
+
 static void
 leave_end(struct membership *c, usec_t now)
 {

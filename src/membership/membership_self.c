@@ -398,7 +398,9 @@ join_step(struct membership *c, usec_t now)
     if (!ring_entries_find(c->ops, 0)) {
         placement_propose(c, now);
     }
-    if (c->self.weight == 0 || (!membership_others_serve(c) && !membership_self_entry(c)) ||
+    if (c->self.weight == 0 ||
+        (!membership_others_serve(c) && !membership_self_entry(c) &&
+         membership_anti_entropy_may_serve_first(c)) ||
         (node_is_in_ring(c, c->self.id) && membership_self_entry(c)->state != RING_LEAVING &&
          membership_replicas(c) == 1 && !c->restore.has_records)) {
         entry_serve(c, now);
@@ -422,7 +424,7 @@ sync_step(struct membership *c, usec_t now)
         entry_resync(c, now); /* other nodes changed its entry meanwhile */
     } else if (!membership_others_serve(c)) {
         if (self_is_first(c) && !others_may_serve(c, now) &&
-            !membership_restore_holds_back(c, now)) {
+            !membership_restore_holds_back(c, now) && membership_anti_entropy_may_serve_first(c)) {
             entry_serve(c, now);
         }
     } else if (membership_slow_stays_out(c, now)) {

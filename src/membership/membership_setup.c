@@ -92,6 +92,7 @@ membership_free(struct membership *c)
         view_free(c->view);
     }
     membership_complete_fini(c);
+    view_free(c->restore.left);
     membership_former_keys_forget(c);
     gossip_crypto_free(c->crypto);
     swim_free(c->swim);

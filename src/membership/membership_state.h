@@ -42,6 +42,7 @@ struct membership_skew {
 
 struct membership_clock {
     struct membership_skew skew[MEMBERSHIP_SKEWS_MAX];
+    node_id                slowest;    /* the member of clock_skew.lag */
     usec_t                 refused_at; /* the last refusal that was seen */
     usec_t                 repair_next, warn_next;
 };
@@ -217,6 +218,8 @@ struct membership_majority {
  * digests in between are those of membership_former_keys.c. */
 #define MEMBERSHIP_OWES_REPAIR (MEMBERSHIP_CLEAN_STOP - VIEW_QUORUM_WORDS - 1)
 #define MEMBERSHIP_HAD_ALL     (MEMBERSHIP_OWES_REPAIR - 1) /* node.had_all_until follows */
+#define MEMBERSHIP_DELIVERED   (MEMBERSHIP_OWES_REPAIR - 2) /* node.delivered_until follows */
+#define MEMBERSHIP_HANDED_OVER (MEMBERSHIP_OWES_REPAIR - 3) /* membership_leave_has_handed_over() */
 
 /* See membership_former_keys.c. */
 struct membership_former_keys {
@@ -228,6 +231,7 @@ struct membership_former_keys {
 struct membership_restore {
     bool                    has_records;  /* of its last run */
     struct membership_rings saved;        /* by that run */
+    struct view            *left;         /* view->left; NULL unless that run had handed over */
     bool                    owes_repair;  /* that run ended while other nodes were behind */
     bool                    is_told;      /* it has given the saved ring to the other nodes */
     bool                    is_noted;     /* it has reported that it waits for other nodes */

@@ -5,6 +5,7 @@
  * member, sends its full state at once.
  */
 #include "membership/membership_impl.h"
+#include "node/core/node.h"
 #include "proto/gossip_codec.h"
 #include <assert.h>
 #include <string.h>
@@ -202,6 +203,16 @@ state_open(struct membership *c, uint64_t run, struct buf *out)
     return gossip_codec_append_header(&h, out);
 }
 
+/* Appends one of the numbers from MEMBERSHIP_CLEAN_STOP down, if the condition holds. Readers that
+ * take these for times, as release 0.2.0 does, ignore them as too late. */
+static bool
+mark_add(bool holds, uint64_t mark, uint64_t value, struct buf *out)
+{
+    struct gossip_message m = { .kind = GOSSIP_DIGEST, .digest = mark, .ring_digest = value };
+
+    return !holds || gossip_codec_append(&m, out);
+}
+
 /* In the file, a GOSSIP_DIGEST has the times since which the cluster is degraded, with and without
  * replaced members. One with a digest of 0 has the time of membership_complete_saved() instead. It
  * is written with a time of 0 only while this node is foreign (membership_complete.c). */
@@ -211,10 +222,10 @@ membership_write_ring(struct membership *c, struct buf *out)
     struct gossip_message degraded;
     struct gossip_message complete = { .kind = GOSSIP_DIGEST,
                                        .ring_digest = membership_complete_saved(c) };
-    struct gossip_message owes = { .kind = GOSSIP_DIGEST, .digest = MEMBERSHIP_OWES_REPAIR };
     struct ring_entries *ops = membership_majority_entries(c, c->swim_now);
     bool ok = ops && state_open(c, c->self.nonce, out) && state_add_ring(c, ops, out) &&
-              (!view_owes_repair(c->view) || gossip_codec_append(&owes, out)) &&
+              mark_add(view_owes_repair(c->view), MEMBERSHIP_OWES_REPAIR, 0, out) &&
+              mark_add(membership_leave_has_handed_over(c), MEMBERSHIP_HANDED_OVER, 0, out) &&
               (!membership_anti_entropy_message(c, &degraded) ||
                gossip_codec_append(&degraded, out)) &&
               ((complete.ring_digest == 0 && c->complete.came_from == 0) ||
@@ -229,26 +240,24 @@ membership_write_ring(struct membership *c, struct buf *out)
     return ok;
 }
 
-/* Readers that take these numbers for times, as release 0.2.0 does, ignore them as too late. */
 bool
 membership_write_clean_stop(const struct membership *c, struct buf *out)
 {
-    struct gossip_message m = { .kind = GOSSIP_DIGEST,
-                                .digest = MEMBERSHIP_CLEAN_STOP,
-                                .ring_digest = UINT64_C(1) << 63 | c->stand_in.last_ring };
     const struct ring_entry *own = membership_self_entry(c);
     usec_t began = membership_clock_past(c, c->stop.takeover.began);
-    struct gossip_message had_all = { .kind = GOSSIP_DIGEST,
-                                      .digest = MEMBERSHIP_HAD_ALL,
-                                      .ring_digest = (uint64_t)began };
+    usec_t lag = c->node ? atomic_load(&c->node->skew.lag) : 0;
+    usec_t delivered = c->node ? atomic_load(&c->node->delivered_until) : 0;
     /* No failover has preceded its stop. A draft has no regular stamps. */
-    bool has_served = c->stop.is_done && own && view_dead_count(c->view) == 0 &&
-                      !c->view->has_missed && membership_anti_entropy_is_verified(c) &&
+    bool has_served = c->stop.is_done && !c->stop.is_early && own &&
+                      view_dead_count(c->view) == 0 && !c->view->has_missed &&
+                      membership_anti_entropy_is_verified(c) &&
                       (c->self.phase == PHASE_UP || own->stamp >= began || c->votes.draft != 0);
 
     return c->self.phase == PHASE_JOINING ||
-           (gossip_codec_append(&m, out) &&
-            (!has_served || c->stop.is_early || gossip_codec_append(&had_all, out)));
+           (mark_add(true, MEMBERSHIP_CLEAN_STOP, UINT64_C(1) << 63 | c->stand_in.last_ring, out) &&
+            mark_add(has_served && lag < began, MEMBERSHIP_HAD_ALL, (uint64_t)(began - lag), out) &&
+            mark_add(delivered > 0, MEMBERSHIP_DELIVERED,
+                     (uint64_t)membership_clock_past(c, delivered), out));
 }
 
 bool

@@ -5,6 +5,7 @@ Arguments name the scenarios to run.
 """
 
 import os
+import shutil
 import sys
 import tempfile
 
@@ -49,10 +50,7 @@ def sessions_outlast_stops_beside_quorum_keys() -> None:
 
 
 def sessions_outlast_stops_right_after_a_flood() -> None:
-    """The notes on so many evictions cast doubt on most keys.
-
-    It runs only by its name, because those doubts still cost a few sessions in some runs.
-    """
+    """The notes on so many evictions cast doubt on most keys."""
     sessions_outlast(300000)
 
 
@@ -77,7 +75,53 @@ def early_node_waits_for_the_later_replica() -> None:
         c.expect(values | ended | records(b"new"), "only the ended sessions are gone")
 
 
+def stop_and_lose_the_last_disk(c: Machines) -> tuple:
+    """Returns the keys that end after the first stop, and those that stay."""
+    c.synced()
+    ended = {**records(b"sess", 300, None), **records(b"lock", 300, None)}
+    kept = records(b"sesskept", 300)
+    c.all_store([0], dict.fromkeys(ended, b"first") | kept)
+    c.leave(0)
+    c.all_store([2], ended)
+    c.leave(1)
+    c.leave(2)
+    shutil.rmtree(os.path.join(c.folder, "data-2"))
+    return ended, kept
+
+
+def last_node_loses_its_disk() -> None:
+    """The second node drains, so the third had the only notes of the deletions."""
+    with Machines(3, disks=True, replicas=3, write_levels="sess=all,lock=quorum") as c:
+        ended, _ = stop_and_lose_the_last_disk(c)
+        for index in range(3):
+            c.restart(index)
+        c.synced()
+        c.expect(ended, "no ended session or lock is back")
+
+
+def last_node_is_forgotten() -> None:
+    """The other two keep their places, because the cluster is full."""
+    with tempfile.NamedTemporaryFile("w") as pools:
+        pools.write("sessions prefix=sess level=all reserve=20%\nlocks prefix=lock level=all\n")
+        pools.flush()
+        with Machines(3, disks=True, memory_limit="8m", pools_file=pools.name) as c:
+            c.synced()
+            store(c.node(0), records(b"page", 9000, VALUE))
+            owners = c.owners(list(records(b"sesskept", 300)))
+            ended, kept = stop_and_lose_the_last_disk(c)
+            for index in 0, 1:
+                c.restart(index)
+            c.until(lambda: c.node(1).logs("ran on after this one"), "node 1 waits", 90)
+            name = "127.0.0.1:%d" % c.client_ports[2]
+            c.until(lambda: c.node(1).ctl("forget", name)[0] == 0, "node 2 is forgotten")
+            c.synced()
+            c.expect(ended, "no ended session or lock is back")
+            left = [key for key, value in read(c.node(0), kept).items() if value]
+            tap.ok(left and all(owners[key] != 2 for key in left),
+                   "the sessions that node 2 did not store are left", len(left))
+
+
 if __name__ == "__main__":
-    by_name = [sessions_outlast_stops_right_after_a_flood] if sys.argv[1:] else []
     run([sessions_outlast_stops_in_turn, sessions_outlast_stops_beside_quorum_keys,
-         early_node_waits_for_the_later_replica, *by_name], sys.argv[1:])
+         sessions_outlast_stops_right_after_a_flood, early_node_waits_for_the_later_replica,
+         last_node_loses_its_disk, last_node_is_forgotten], sys.argv[1:])

@@ -18,6 +18,7 @@ struct clock_skew {
     _Atomic usec_t  refused_at;    /* when a worker last refused a record; 0: none is missing */
     _Atomic usec_t  refused_ahead; /* by how much its sender's clock was ahead */
     _Atomic node_id peer;          /* the member with the largest skew; 0: all agree */
+    _Atomic usec_t  lag;           /* of the slowest member's clock behind this node's versions */
     _Atomic bool    is_refused;    /* another node refuses this node's records */
 };
 

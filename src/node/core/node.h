@@ -190,6 +190,7 @@ struct node {
     struct node_rights rights;
     _Atomic uint64_t      offered_early; /* view->copies, after the early walk: handoff.h */
     _Atomic uint64_t      dropped_at; /* second of the last write that a live replica missed */
+    _Atomic usec_t        delivered_until; /* the last that a sync verdict knew, in any run */
     _Atomic usec_t        had_all_until; /* its last run had each write at level all until then */
     _Atomic int64_t       copied_before_move; /* node_copied_bytes() when view.is_reshaping began */
     _Atomic uint64_t      missed[CLUSTER_PARTITIONS]; /* node/replication/missed_writes.h */

@@ -60,6 +60,7 @@ enum peer_row_field {
     PEER_ROW_REPORT_RING,
     PEER_ROW_REPORT_SKEW,
     PEER_ROW_REPORT_UNTIL, /* usec_t: the report is too old afterwards */
+    PEER_ROW_REPORT_ACKED, /* usec_t: the peer's replicas have acknowledged its earlier writes */
     PEER_ROW_ROUND_TRIP,   /* usec_t: as in cluster/slow_judge.h; 0: not measured */
     PEER_ROW_HITS,         /* the peer's last hit report: see link_ping_hits(); 0: none */
     PEER_ROW_OWN_RATE,     /* this node's hit_report.rate when that report arrived */

@@ -13,10 +13,25 @@
 #define ENTRY_FROM_SHIFT 32
 #define ENTRY_UNITS_MAX  UINT64_C(0x7fffffff) /* as until: no limit */
 
+usec_t
+missed_writes_began(const struct node *n, usec_t noticed_at)
+{
+    usec_t delivered = atomic_load_explicit(&n->delivered_until, memory_order_relaxed);
+
+    return delivered > noticed_at - MISSED_WRITES_NOTICE ? delivered
+                                                         : noticed_at - MISSED_WRITES_NOTICE;
+}
+
+static usec_t
+noticed_at(const struct worker *w)
+{
+    return w->view->degraded_at != 0 ? w->view->degraded_at : w->now;
+}
+
 static usec_t
 missed_since(const struct worker *w)
 {
-    return (w->view->degraded_at != 0 ? w->view->degraded_at : w->now) - MISSED_WRITES_NOTICE;
+    return missed_writes_began(w->node, noticed_at(w));
 }
 
 uint64_t
@@ -30,7 +45,7 @@ missed_writes_add_key(struct worker *w, const struct record *r, bool is_listed)
 {
     /* A resync also lists what was written while all nodes served. A full node declines most of
      * that, and the doubts of its next repair would delete those keys. */
-    usec_t from = missed_since(w) + (is_listed ? MISSED_WRITES_NOTICE : 0);
+    usec_t from = is_listed ? noticed_at(w) : missed_since(w);
 
     if (r->version >= store_version_at(w->node->store, from)) {
         key_filter_add(w->node->missed_keys, store_hash(r->key), missed_since(w), w->now);

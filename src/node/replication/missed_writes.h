@@ -14,6 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct node;
 struct record;
 struct request;
 struct worker;
@@ -32,6 +33,9 @@ struct missed_writes_range {
     uint64_t from, until; /* versions; until is above all missed ones */
 };
 
+/* Returns the earliest time of a write that a member may have missed, if this node has noticed a
+ * fault at that time. That is MISSED_WRITES_NOTICE before, unless a later report proves more. */
+usec_t missed_writes_began(const struct node *n, usec_t noticed_at);
 /* Returns the version up to which no write was missed, by this node or from it. */
 uint64_t missed_writes_as_of(const struct worker *w);
 

@@ -13,6 +13,7 @@
 
 /* A verdict reads all links, and all nodes ask for it. */
 #define REPORT_REUSE (50 * USEC_PER_MSEC)
+#define WRITE_TIME   USEC_PER_SEC /* from the version of a write until its link shows it */
 
 /* The state of one walk over the links. */
 struct walk {
@@ -25,6 +26,8 @@ struct walk {
     size_t working;    /* ... that serve, and answer */
     bool others_agree; /* no report tells of a fault */
     bool has_skew;     /* a report tells that clocks differ */
+    bool has_dead;     /* a member is dead, even if superseded: it may run behind a partition */
+    usec_t acked_at;   /* by the reports, all earlier writes of other nodes are replicated */
 };
 
 static void
@@ -129,7 +132,9 @@ static void
 report_judge(struct walk *k, const struct link_stats_row *row, struct sync_member *m)
 {
     int64_t fault = link_stats_get(row, PEER_ROW_REPORT);
+    usec_t acked_at = fault == SYNC_FAULT_NONE ? link_stats_get(row, PEER_ROW_REPORT_ACKED) : 0;
 
+    k->acked_at = acked_at < k->acked_at ? acked_at : k->acked_at;
     m->fault = fault < SYNC_FAULTS ? (enum sync_fault)fault : SYNC_FAULT_BUSY;
     m->peer = (node_id)link_stats_get(row, PEER_ROW_REPORT_PEER);
     if (m->fault == SYNC_FAULT_NONE && k->now > link_stats_get(row, PEER_ROW_REPORT_UNTIL)) {
@@ -182,12 +187,14 @@ links_judge(struct walk *k, const struct node *n, unsigned workers)
     size_t peers = 0;
 
     k->others_agree = true;
+    k->acked_at = k->now;
     k->verdict = (struct sync_verdict){ .fault = SYNC_FAULT_NONE, .replicated_at = k->now };
     if (k->members) {
         memset(k->members, 0, v->count * sizeof *k->members);
     }
     for (uint16_t i = 0; i < v->count; i++) {
         peers += i != v->self && v->node[i].state < MEMBER_DEAD;
+        k->has_dead |= v->node[i].state >= MEMBER_DEAD;
     }
     link_stats_each(n->peer_rows, row_judge, k);
     if (k->links < peers * workers) { /* a worker has not created its link yet */
@@ -218,6 +225,11 @@ verdict_decide(struct walk *k, const struct node *n, enum agreement_state settin
     s->is_settled = s->fault == SYNC_FAULT_NONE && k->others_agree;
     s->is_in_sync =
         s->is_settled && view_dead_count(v) == 0 && !k->has_skew && atomic_load(&n->skew.peer) == 0;
+    if (s->is_in_sync && !k->has_dead) {
+        usec_t acked_at = s->replicated_at < k->acked_at ? s->replicated_at : k->acked_at;
+
+        s->delivered_until = acked_at - WRITE_TIME - atomic_load(&n->skew.lag);
+    }
     if (k->members && v->self != VIEW_NO_NODE) {
         k->members[v->self].fault = s->fault;
         k->members[v->self].peer = sync_fault_phrase(s->fault) ? s->peer : 0;
@@ -281,6 +293,10 @@ sync_verdict_report(struct worker *w, struct peer_pong *pong)
                                     .fault = s.fault,
                                     .peer = s.peer,
                                     .replicated_at = s.replicated_at };
+        if (s.delivered_until > 0) {
+            atomic_store_explicit(&w->node->delivered_until, s.delivered_until,
+                                  memory_order_relaxed);
+        }
     }
     lag_ms = (w->now - r->replicated_at + USEC_PER_MSEC - 1) / USEC_PER_MSEC;
     pong->fault = (uint16_t)r->fault;

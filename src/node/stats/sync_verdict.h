@@ -35,6 +35,7 @@ struct sync_verdict {
     enum sync_fault fault; /* this node's own worst fault */
     node_id peer;          /* that it concerns; without a fault: the slowest replica */
     usec_t replicated_at;  /* replicas have acknowledged all its writes before this time */
+    usec_t delivered_until; /* all members have all writes with older versions; 0: unknown */
     bool is_ready;         /* it serves, and has all its replicas */
     bool is_isolated;      /* it should have a cluster, and has none */
     bool copies;           /* it fetches replicas from other nodes */
@@ -50,5 +51,5 @@ struct sync_verdict sync_verdict_of(const struct node *n, const struct view *v, 
  * see link_gateway_awaits_reports(). It is ready if a primary answers. The worker's thread. */
 struct sync_verdict sync_verdict_of_worker(const struct worker *w, struct sync_member *ret_members);
 
-/* Adds the node's report to a PONG. The worker's thread. */
+/* Adds the node's report to a PONG, and updates node->delivered_until. The worker's thread. */
 void sync_verdict_report(struct worker *w, struct peer_pong *pong);

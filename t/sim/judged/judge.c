@@ -322,21 +322,6 @@ is_reserved(const struct judge *j, const struct call *write)
            (ledger_is_reserved(write->key) && write->began >= j->reserved_at);
 }
 
-/* True if a full node has returned while another one was behind. It cannot tell the values that it
- * has evicted or lost from those that the other has missed. */
-static bool
-may_be_doubted(const struct judge *j, const struct call *write, const struct call *c)
-{
-    const struct scenario *s = j->scenario;
-    bool has_returned = false;
-
-    for (const struct episode *e = s->episode; e < s->episode + s->count; e++) {
-        has_returned |= (e->kind >= FAILURE_DEMOTED || e->kind == FAILURE_DEVICE_PAUSES) &&
-                        e->ended <= c->ended && write->began <= e->healed;
-    }
-    return has_returned && s->is_full && ledger_level(c->key) == LEVEL_ONE;
-}
-
 /* A set, touch, incr or append starts the time again for which an item stays. At level one, a
  * node that has returned since does not know which items are new. */
 static bool
@@ -345,7 +330,7 @@ may_be_evicted(const struct judge *j, const struct call *write, const struct cal
     const struct call *last = call_before(j, c);
 
     if (is_reserved(j, write)) {
-        return may_be_doubted(j, write, c);
+        return false;
     }
     while (last != write && !(last->verb >= VERB_TOUCH && must_show(j, last, c))) {
         last = call_before(j, last);

@@ -300,3 +300,63 @@ Test(membership_stopped, early_node_with_one_replica_does_not_wait_for_a_dead_on
     cr_expect(not(membership_is_behind(world.node[0].control)));
     cr_expect(ne(int, membership_phase(world.node[0].control), PHASE_JOINING));
 }
+
+/* -- successors -------------------------------------------------------------------------------- */
+
+/* Starts node 0 again, and returns how many nodes served after its stop; 0: it cannot tell. */
+static unsigned
+successors_count(void)
+{
+    unsigned count = 0;
+
+    world.node[0].copies_late = true;
+    start_with_all_seeds(0);
+    pass(SEC);
+    const struct view *left = world.node[0].view->left;
+
+    for (uint16_t i = 0; left && i < left->count; i++) {
+        count += left->node[i].serving;
+    }
+    return count;
+}
+
+Test(membership_stopped, node_knows_its_successors_until_it_has_compared_its_records)
+{
+    for (int drains = 0; drains < 2; drains++) {
+        cluster_with_disks(3, "2", drains ? "quorum" : "all", false);
+        stop_in_turn(0, 1, 0);
+        cr_expect(eq(uint, successors_count(), 2), "drains: %d", drains);
+        world.node[0].copies_late = false;
+        pass(5 * SEC);
+        agree(3, 3);
+        cr_expect(zero(ptr, (void *)(uintptr_t)world.node[0].view->left));
+        teardown();
+        setup();
+    }
+}
+
+Test(membership_stopped, node_counts_on_no_successor_that_stops_too)
+{
+    struct membership_out out;
+
+    cluster_with_disks(4, "2", "all", true);
+    for (int i = 0; i < 2; i++) {
+        membership_leave(world.node[i].control, false, world.now, &out);
+        obey(i, &out);
+    }
+    while (!membership_has_left(world.node[0].control)) {
+        pass(10 * MSEC);
+    }
+    stop(0);
+    cr_expect(le(uint, successors_count(), 2));
+}
+
+Test(membership_stopped, node_that_stops_during_its_resync_counts_on_no_successor)
+{
+    cluster_with_disks(3, "2", "all", false);
+    stop(0);
+    pass(SEC);
+    cr_assert(zero(uint, successors_count()), "it has crashed");
+    stop_in_turn(0, 1, 0);
+    cr_expect(zero(uint, successors_count()));
+}

@@ -5,6 +5,7 @@
 #include "node/replication/missed_writes.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
+#include "node/replication/resync/last_stop.h"
 #include "node/wal/record_convert.h"
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
@@ -18,17 +19,16 @@
 #define PAUSE_MAX    USEC_PER_SEC
 #define WALKS_MAX    12u /* about 5 s */
 
-/* Returns the version up to which the key's unverified record counts as current. Without a primary
- * to ask, a doubt would remove the only record of a quorum key. */
+/* Without a primary to ask, a doubt would remove the only record of a quorum key. */
 static uint64_t
-revival_as_of(const struct worker *w, struct slice key)
+revival_as_of(const struct worker *w, struct slice key, uint64_t hash)
 {
-    enum write_level level = write_level_of_key(w->node->settings, key);
-    bool is_sure = level == WRITE_LEVEL_ALL && w->view->complete_ring != 0; /* no damaged file */
-    uint64_t had = is_sure ? store_version_of_time(w->node->had_all_until) : 0;
-    uint64_t as_of = had > missed_writes_as_of(w) ? had : missed_writes_as_of(w);
+    bool is_quorum = write_level_of_key(w->node->settings, key) == WRITE_LEVEL_QUORUM;
 
-    return w->view->has_missed && level != WRITE_LEVEL_QUORUM ? as_of : UINT64_MAX;
+    if (last_stop_outdates(w, key, hash)) {
+        return 0;
+    }
+    return w->view->has_missed && !is_quorum ? last_stop_as_of(w, key) : UINT64_MAX;
 }
 
 void
@@ -39,7 +39,7 @@ handoff_revive(struct worker *w, struct slice key, uint64_t hash)
     /* The first lookup takes no lock, so hits do not pay for one. */
     if (store_unverified(w->node->store) > 0 &&
         store_get(w->ctx, key, hash, STORE_PEEK | STORE_NO_VALUE, &hit) != STORE_HIT &&
-        store_revive(w->ctx, key, hash, revival_as_of(w, key))) {
+        store_revive(w->ctx, key, hash, revival_as_of(w, key, hash))) {
         replicate_relay_stored(w, hash);
     }
 }
@@ -88,14 +88,25 @@ handoff_flush(struct link *l)
     link_send_block(l, r, &f);
 }
 
-/* Makes room for n bytes in l->offering.  Returns false without a connection or memory. */
 static bool
-frame_open(struct link *l, size_t n)
+frame_takes(const struct request *r, size_t n, uint64_t as_of)
+{
+    struct slice body = slice_of(r->block->bytes + PEER_HEADER, PEER_OFFER_HEAD);
+    struct peer_offer head;
+
+    return r->len + n <= SENDQ_BLOCK && peer_read_offer(&body, &head) == PEER_OK &&
+           head.page.as_of == as_of;
+}
+
+/* Makes room in l->offering for n bytes of records that were current at that version. Returns false
+ * without a connection or memory. */
+static bool
+frame_open(struct link *l, size_t n, uint64_t as_of)
 {
     struct worker *w = l->peers->worker;
     struct peer_offer head;
 
-    if (l->offering && l->offering->len + n <= SENDQ_BLOCK) {
+    if (l->offering && frame_takes(l->offering, n, as_of)) {
         return true;
     }
     handoff_flush(l);
@@ -104,7 +115,7 @@ frame_open(struct link *l, size_t n)
         return false;
     }
     head = (struct peer_offer){
-        .page = record_convert_page(w->node->store, w->now, missed_writes_as_of(w)),
+        .page = record_convert_page(w->node->store, w->now, as_of),
         .from = w->view->node[w->view->self].info.id,
         .clock = store_last_version(w->ctx),
     };
@@ -130,7 +141,7 @@ frame_add(struct link *l, const struct store_record *record, bool with_value)
         r.value.ptr = NULL;
         r.known = true;
     }
-    return frame_open(l, replicate_record_bytes(&r)) &&
+    return frame_open(l, replicate_record_bytes(&r), last_stop_as_of(l->peers->worker, r.key)) &&
            replicate_frame_put(l->offering, &r, with_value ? record->pinned : NULL);
 }
 
@@ -322,6 +333,13 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
         write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_ONE) {
         return;
     }
+    if (!r->tombstone && last_stop_outdates(w, r->key, hash)) {
+        /* The repair after the early walk may still need it, to replace an even older value. */
+        if (p->offers->stage != HANDOFF_EARLY) {
+            store_drop_unverified(w->ctx, r->key, hash, r->version);
+        }
+        return;
+    }
     /* Before its resync, this node lacks the notes to judge a record by itself. */
     if (p->offers->stage == HANDOFF_EARLY &&
         (primary == v->self || !p->offers->selects(w, r, hash))) {
@@ -358,7 +376,7 @@ walk_begin(struct peers *p)
     o->failed = false;
     for (unsigned i = 0; o->stage == HANDOFF_MAIN && i < p->at_count; i++) {
         if (p->at[i] && v->node[i].serving && node_takes_offers(&v->node[i])) {
-            o->failed |= !frame_open(p->at[i], 0);
+            o->failed |= !frame_open(p->at[i], 0, missed_writes_as_of(p->worker));
         }
     }
 }

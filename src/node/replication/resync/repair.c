@@ -44,7 +44,7 @@ lag_from(const struct worker *w)
     if (!v->lags_since_split || v->split_at == 0 || v->split_at == INT64_MAX) {
         return left;
     }
-    uint64_t split = store_version_at(w->node->store, v->split_at - MISSED_WRITES_NOTICE);
+    uint64_t split = store_version_at(w->node->store, missed_writes_began(w->node, v->split_at));
     return split < left ? split : left;
 }
 

@@ -90,6 +90,29 @@ Test(sync_verdict, no_node_is_in_sync_a_second_after_an_unacknowledged_write)
     drive_fini(&d);
 }
 
+Test(sync_verdict, proof_of_delivery_stays_before_an_unacknowledged_write)
+{
+    struct drive d;
+    char key[64], line[128];
+
+    pass(2000);
+    m.node[2].node->skew.lag = 5 * USEC_PER_SEC;
+    pass(500);
+    usec_t written = m.node[0].now;
+
+    cr_expect(lt(i64, written - 2 * USEC_PER_SEC, m.node[1].node->delivered_until));
+    cr_expect(lt(i64, m.node[2].node->delivered_until, written - 5 * USEC_PER_SEC));
+    mesh_client(&m, 0, &d);
+    mesh_key(&m, 0, "key", 0, key);
+    m.held[0][1] = true;
+    mesh_say(&m, &d, line, (size_t)sprintf(line, "set %s 0 0 1\r\nv\r\n", key), DRIVE_ALL);
+    pass(4000);
+    for (int i = 0; i < 3; i++) {
+        cr_expect(lt(i64, m.node[i].node->delivered_until, written), "node %d", i);
+    }
+    drive_fini(&d);
+}
+
 Test(sync_verdict, write_that_is_overdue_soon_after_a_ring_change_needs_a_comparison)
 {
     struct drive d;

@@ -594,6 +594,81 @@ Test(handoff, refused_offer_leaves_its_sender_no_doubt_about_the_offered_version
     cr_expect_eq(store_decide_handoff(sender->ctx, &offered), STORE_MISSING);
 }
 
+/* -- after an orderly stop --------------------------------------------------------------------- */
+
+static void
+begin_at(const char *setting)
+{
+    end();
+    level = setting;
+    begin();
+}
+
+Test(handoff, record_is_dropped_if_its_successor_may_have_lost_a_newer_one)
+{
+    static const struct {
+        const char *level;
+        bool has_served, has_restarted;
+        unsigned wins;
+        const char *why;
+    } row[] = {
+        { "write_level=all", true, true, 0, "the successor may have lost its files" },
+        { "write_level=quorum", true, true, 0, "likewise" },
+        { "write_level=all", true, false, 150, "it has run throughout, and knows of no write" },
+        { "write_level=all", false, true, 150, "it had stopped earlier" },
+        { "write_level=one", true, true, 150, "it may have done without that copy" },
+    };
+
+    for (size_t n = 0; n < 2 * sizeof row / sizeof *row; n++) {
+        unsigned k = (unsigned)n / 2, returns = n % 2 ? REPLICA : PRIMARY;
+
+        begin_at(row[k].level);
+        struct view *left = view_copy(m.node[returns].worker->view, 0);
+
+        for (struct view_node *was = left->node; was < left->node + left->count; was++) {
+            was->serving = row[k].has_served && was->info.id != mesh_id(returns);
+            was->info.nonce += row[k].has_restarted;
+        }
+        m.left[returns] = left;
+        put_unverified(returns, 150, 9);
+        cr_expect(row[k].wins != 0 || client_reads(OTHER) == 0, "%s", row[k].why);
+        pass(SEC);
+        cr_expect(settled_on(row[k].wins), "from node %u: %s", returns, row[k].why);
+        begin_at("write_level=one");
+        view_free(left);
+    }
+}
+
+Test(handoff, removals_from_before_a_proof_cast_no_doubt)
+{
+    static const struct {
+        const char *level;
+        unsigned delivered, had_all, wins;
+        const char *why;
+    } row[] = {
+        { "write_level=one", 0, 0, 0, "writes may have been missed 20 s before that was noticed" },
+        { "write_level=one", 159, 0, 0, "the removal came after the last proof" },
+        { "write_level=one", 161, 0, 150, "all nodes had that write" },
+        { "write_level=all", 0, 161, 150, "the sender had that write" },
+        { "write_level=one", 0, 161, 0, "at this level, it may have missed that write" },
+    };
+
+    for (size_t k = 0; k < sizeof row / sizeof *row; k++) {
+        begin_at(row[k].level);
+        struct node *sender = m.node[OTHER].node;
+
+        m.degraded_at = DRIVE_START + 170 * SEC;
+        m.was_away[OTHER] = true;
+        m.complete_ring = 1;
+        sender->delivered_until = DRIVE_START + row[k].delivered * SEC;
+        sender->had_all_until = store_time_of(version(row[k].had_all));
+        primary_doubts();
+        put_unverified(OTHER, 150, 9);
+        pass(SEC);
+        cr_expect(settled_on(row[k].wins), "%s", row[k].why);
+    }
+}
+
 Test(handoff, malformed_floors_are_refused)
 {
     static const struct { uint64_t part; size_t len; bool good; const char *why; } row[] = {

@@ -685,6 +685,7 @@ Test(repair, evicted_copy_deletes_its_key_only_if_a_node_may_have_missed_that_wr
         evict();
         removals_flood(seen.version + 256);
         pass(3 * SEC);
+        w->node->delivered_until = 0; /* no report has proved that all nodes had the write */
         m.in_sync_at = row[i].got_in_sync ? w->now : 0;
         m.sure_until = m.degraded_at = w->now;
         m.lag = VIEW_LAG_NOTED;

@@ -1,0 +1,41 @@
+#include "node/replication/resync/last_stop.h"
+#include "cluster/view.h"
+#include "node/core/worker.h"
+#include "node/replication/missed_writes.h"
+#include "settings/write_level.h"
+#include "store/store_replication.h"
+
+uint64_t
+last_stop_as_of(const struct worker *w, struct slice key)
+{
+    uint64_t as_of = missed_writes_as_of(w);
+    uint64_t had = store_version_of_time(w->node->had_all_until);
+    bool is_whole = w->view->complete_ring != 0; /* no file is damaged */
+
+    return had > as_of && is_whole && write_level_of_key(w->node->settings, key) == WRITE_LEVEL_ALL
+               ? had
+               : as_of;
+}
+
+bool
+last_stop_outdates(const struct worker *w, struct slice key, uint64_t hash)
+{
+    const struct view *v = w->view;
+    uint16_t owner[CLUSTER_OWNERS_MAX];
+    bool has_successor = false;
+
+    if (!v->left || write_level_of_key(w->node->settings, key) == WRITE_LEVEL_ONE) {
+        return false;
+    }
+    for (unsigned i = 0, count = ring_owners(v->left->ring, key, hash, owner); i < count; i++) {
+        const struct view_node *was = &v->left->node[owner[i]];
+        uint16_t at = was->serving ? view_find(v, was->info.id) : VIEW_NO_NODE;
+
+        if (at != VIEW_NO_NODE && v->node[at].serving &&
+            v->node[at].info.nonce == was->info.nonce) {
+            return false;
+        }
+        has_successor |= was->serving;
+    }
+    return has_successor;
+}

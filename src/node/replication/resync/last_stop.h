@@ -1,0 +1,25 @@
+/*
+ * last_stop.h - judges a returning node's unverified records by the way in which it has stopped.
+ *
+ * A node that stops in order has had every write at level all until then. Older removals therefore
+ * cast no doubt on those records.
+ *
+ * It also hands its keys to the other owners, its successors. These have all its records above
+ * level one, and may replace or delete them. If they lose their files, no node knows of those
+ * writes any more. A successor that has restarted or gone cannot prove that it has lost nothing.
+ * So such a record counts only if its primary confirms it, and is never offered.
+ *
+ * All calls: a worker's thread, with a view. Tested in t/unit/node/replication/resync/handoff.c.
+ */
+#pragma once
+#include "base/slice.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct worker;
+
+/* Returns the version up to which this node has had all writes of the key. */
+uint64_t last_stop_as_of(const struct worker *w, struct slice key);
+/* True if the key has had successors, and none of them has run ever since. */
+bool last_stop_outdates(const struct worker *w, struct slice key, uint64_t hash);
