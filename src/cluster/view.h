@@ -155,8 +155,9 @@ struct view {
                                                     keys that it has served, but does not own */
     usec_t            former_since; /* their owners have its writes from before this; 0: unknown */
     bool              was_away;    /* it has unverified records from before it began to serve */
-    const struct view *left;       /* the ring after the handover at its last stop, with the runs
-                                      of that time: resync/last_stop.h. Membership owns it */
+    const struct view *saved;      /* the ring of its last run, with the runs of that time; may be
+                                      NULL. Membership owns it */
+    bool              has_handed_over; /* in that run, and has yet to judge its records */
     bool              has_missed;  /* the same, or from before a report of missed updates */
     bool              is_foreign;  /* its unverified records are those of another cluster */
     bool              will_return; /* it steps down, and keeps its records for its return */

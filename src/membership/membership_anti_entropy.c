@@ -272,7 +272,7 @@ membership_anti_entropy_may_serve_first(const struct membership *c)
 {
     const struct membership_anti_entropy *s = c->anti_entropy;
 
-    return !c->restore.left || s->has_judged ||
+    return !c->restore.has_handed_over || s->has_judged ||
            (c->self.phase != PHASE_JOINING && !s->ring_missed && !view_has_past(c->view));
 }
 
@@ -583,7 +583,8 @@ membership_anti_entropy_instruct(struct membership *c, struct view *v)
                                                : whole_at;
     v->unflushed_at = s->merges ? s->clustered_at : v->split_at;
     v->grown_at = s->grown_at;
-    v->left = s->has_judged ? NULL : c->restore.left;
+    v->saved = c->restore.view;
+    v->has_handed_over = v->saved && c->restore.has_handed_over && !s->has_judged;
     v->was_away = s->was_away;
     v->has_missed = s->was_away || s->had_gap;
     v->keeps_deletions = s->keeps_deletions;

@@ -40,7 +40,7 @@ membership_former_keys_message(const struct membership *c, unsigned word,
 void
 membership_former_keys_restore(struct membership *c)
 {
-    c->former_keys.saved = view_new(0, c->self.id, NULL, 0, c->restore.saved.used);
+    c->former_keys.saved = c->restore.view;
 }
 
 /* True if the ring has changed in order, and all members serve. Each has then copied its keys. */
@@ -81,6 +81,5 @@ membership_former_keys_on_view(struct membership *c, struct view *v, usec_t now)
 void
 membership_former_keys_forget(struct membership *c)
 {
-    view_free(c->former_keys.saved);
     c->former_keys = (struct membership_former_keys){ 0 };
 }

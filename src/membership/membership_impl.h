@@ -129,7 +129,7 @@ bool membership_former_keys_message(const struct membership *c, unsigned word,
 void membership_former_keys_restore(struct membership *c);
 /* Updates a view that is about to replace c->view, after its lag is known. */
 void membership_former_keys_on_view(struct membership *c, struct view *v, usec_t now);
-/* No node lacks a write of this one any more, or it has no records. Frees the state. */
+/* No node lacks a write of this one any more, or it has no records. */
 void membership_former_keys_forget(struct membership *c);
 
 /* -- membership_config.c ----------------------------------------------------------------------- */
@@ -380,8 +380,8 @@ bool membership_anti_entropy_is_comparing(const struct membership *c);
 void membership_anti_entropy_on_levels(struct membership *c);
 /* True from a join or resync until this node serves, and has verified its earlier records. */
 bool membership_anti_entropy_was_away(const struct membership *c);
-/* True if it may serve although no round has verified or dropped the records of its last run. With
- * view->left, the ownership walk has to hide them first. */
+/* True if it may serve although no round has verified or dropped the records of its last run. After
+ * a handover, the ownership walk has to hide them first. */
 bool membership_anti_entropy_may_serve_first(const struct membership *c);
 /* True if the store has unverified records. */
 bool membership_anti_entropy_has_unverified(const struct membership *c);

@@ -40,13 +40,12 @@ time_lower(usec_t *time, uint64_t saved)
     *time = saved > 0 && saved < (uint64_t)*time ? (usec_t)saved : *time;
 }
 
-/* Its last run has passed all that it knew to the owners that served. After a drain, its notes on
- * removals would only cast doubt on the very records that it has handed over. */
-static void
-handover_restore(struct membership *c)
+/* Returns NULL if out of memory. */
+static struct view *
+saved_view_new(const struct membership *c)
 {
     const struct ring_entries *ring = c->restore.saved.used;
-    struct view *v = c->restore.left ? NULL : view_new(0, c->self.id, NULL, 0, ring);
+    struct view *v = view_new(0, c->self.id, NULL, 0, ring);
 
     for (uint16_t i = 0; v && i < v->count; i++) {
         const struct ring_entry *op = ring_entries_find(ring, v->node[i].info.id);
@@ -54,10 +53,17 @@ handover_restore(struct membership *c)
         v->node[i].serving = cluster_entry_is_serving(op);
         v->node[i].info.nonce = op->run;
     }
-    if (v && c->node && (v->self == VIEW_NO_NODE || !v->node[v->self].in_next)) {
-        store_forget_removals(c->node->store);
-    }
-    c->restore.left = v ? v : c->restore.left;
+    return v;
+}
+
+/* True if its last run has passed all that it knew to other owners, and left the ring. */
+static bool
+self_has_drained(const struct membership *c)
+{
+    const struct view *v = c->restore.view;
+
+    return v && c->restore.has_handed_over &&
+           (v->self == VIEW_NO_NODE || !v->node[v->self].in_next);
 }
 
 /* Ignores malformed data. */
@@ -70,7 +76,6 @@ membership_restore_read(struct membership *c, usec_t until, struct slice saved_r
     /* the clock may be behind */
     usec_t last_record = saved_ring.len == 0 ? 1 : until < now ? until : now;
     usec_t whole_at = last_record, covered_at = last_record, complete = 0;
-    bool has_handed_over = false;
 
     assert(c->due == 0 && until > 0);
     membership_self_init(c, now); /* loading the records may have taken long */
@@ -90,7 +95,7 @@ membership_restore_read(struct membership *c, usec_t until, struct slice saved_r
         } else if (m.digest == MEMBERSHIP_DELIVERED && c->node) {
             c->node->delivered_until = m.ring_digest < (uint64_t)now ? (usec_t)m.ring_digest : 0;
         } else if (m.digest == MEMBERSHIP_HANDED_OVER) {
-            has_handed_over = true;
+            c->restore.has_handed_over = true;
         } else if (m.digest == MEMBERSHIP_OWES_REPAIR) {
             c->restore.owes_repair = true;
         } else if (m.digest != 0) {
@@ -107,8 +112,10 @@ membership_restore_read(struct membership *c, usec_t until, struct slice saved_r
     if (complete != 0) {
         membership_complete_restore(c, complete);
     }
-    if (has_handed_over) {
-        handover_restore(c);
+    view_free(c->restore.view);
+    c->restore.view = saved_view_new(c);
+    if (c->node && self_has_drained(c)) { /* its doubts would only delete the others' keys */
+        store_forget_removals(c->node->store);
     }
     membership_former_keys_restore(c);
 }

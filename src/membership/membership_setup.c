@@ -92,8 +92,7 @@ membership_free(struct membership *c)
         view_free(c->view);
     }
     membership_complete_fini(c);
-    view_free(c->restore.left);
-    membership_former_keys_forget(c);
+    view_free(c->restore.view);
     gossip_crypto_free(c->crypto);
     swim_free(c->swim);
     ring_entries_free(c->ops);

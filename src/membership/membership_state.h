@@ -223,7 +223,7 @@ struct membership_majority {
 
 /* See membership_former_keys.c. */
 struct membership_former_keys {
-    struct view *saved; /* of the saved ring; NULL: none */
+    const struct view *saved; /* restore.view, until it is in sync */
     uint64_t     groups[VIEW_QUORUM_WORDS];
 };
 
@@ -231,7 +231,8 @@ struct membership_former_keys {
 struct membership_restore {
     bool                    has_records;  /* of its last run */
     struct membership_rings saved;        /* by that run */
-    struct view            *left;         /* view->left; NULL unless that run had handed over */
+    struct view            *view;         /* of that ring: view->saved */
+    bool                    has_handed_over; /* membership_leave_has_handed_over() at its end */
     bool                    owes_repair;  /* that run ended while other nodes were behind */
     bool                    is_told;      /* it has given the saved ring to the other nodes */
     bool                    is_noted;     /* it has reported that it waits for other nodes */

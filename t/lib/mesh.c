@@ -87,7 +87,8 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     v->grown_at = m->grown_at;
     v->was_away = v->has_missed = m->was_away[i];
     v->is_foreign = m->is_foreign[i];
-    v->left = m->left[i];
+    v->saved = m->saved[i];
+    v->has_handed_over = m->has_handed_over && v->saved;
     v->keeps_deletions = m->keeps_deletions;
     v->will_return = m->will_return && m->stops[i];
     v->minority = m->minority;

@@ -39,7 +39,8 @@ struct mesh {
     usec_t            degraded_at, grown_at, in_sync_at;
     bool              was_away[MESH_MAX];       /* its unverified records predate its return */
     bool              is_foreign[MESH_MAX];     /* they are those of another cluster */
-    const struct view *left[MESH_MAX];          /* it has handed over, in that ring */
+    const struct view *saved[MESH_MAX];         /* the ring of its last run */
+    bool              has_handed_over;          /* in that ring */
     enum view_lag     lag;
     usec_t            former_since;             /* if set, the nodes have served all keys */
     bool              is_behind[MESH_MAX], has_served[MESH_MAX];

@@ -312,10 +312,10 @@ successors_count(void)
     world.node[0].copies_late = true;
     start_with_all_seeds(0);
     pass(SEC);
-    const struct view *left = world.node[0].view->left;
+    const struct view *v = world.node[0].view;
 
-    for (uint16_t i = 0; left && i < left->count; i++) {
-        count += left->node[i].serving;
+    for (uint16_t i = 0; v->has_handed_over && i < v->saved->count; i++) {
+        count += v->saved->node[i].serving;
     }
     return count;
 }
@@ -329,7 +329,7 @@ Test(membership_stopped, node_knows_its_successors_until_it_has_compared_its_rec
         world.node[0].copies_late = false;
         pass(5 * SEC);
         agree(3, 3);
-        cr_expect(zero(ptr, (void *)(uintptr_t)world.node[0].view->left));
+        cr_expect(not(world.node[0].view->has_handed_over));
         teardown();
         setup();
     }

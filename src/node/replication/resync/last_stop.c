@@ -24,11 +24,11 @@ last_stop_outdates(const struct worker *w, struct slice key, uint64_t hash)
     uint16_t owner[CLUSTER_OWNERS_MAX];
     bool has_successor = false;
 
-    if (!v->left || write_level_of_key(w->node->settings, key) == WRITE_LEVEL_ONE) {
+    if (!v->has_handed_over || write_level_of_key(w->node->settings, key) == WRITE_LEVEL_ONE) {
         return false;
     }
-    for (unsigned i = 0, count = ring_owners(v->left->ring, key, hash, owner); i < count; i++) {
-        const struct view_node *was = &v->left->node[owner[i]];
+    for (unsigned i = 0, count = ring_owners(v->saved->ring, key, hash, owner); i < count; i++) {
+        const struct view_node *was = &v->saved->node[owner[i]];
         uint16_t at = was->serving ? view_find(v, was->info.id) : VIEW_NO_NODE;
 
         if (at != VIEW_NO_NODE && v->node[at].serving &&
@@ -38,4 +38,17 @@ last_stop_outdates(const struct worker *w, struct slice key, uint64_t hash)
         has_successor |= was->serving;
     }
     return has_successor;
+}
+
+bool
+last_stop_has_owner(const struct worker *w, node_id id, struct slice key, uint64_t hash)
+{
+    const struct view *saved = w->view->saved;
+    uint16_t owner[CLUSTER_OWNERS_MAX];
+    unsigned count = saved ? ring_owners(saved->ring, key, hash, owner) : 0;
+
+    while (count > 0 && saved->node[owner[count - 1]].info.id != id) {
+        count--;
+    }
+    return count > 0 && saved->node[owner[count - 1]].serving;
 }

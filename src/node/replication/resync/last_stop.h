@@ -13,6 +13,7 @@
  */
 #pragma once
 #include "base/slice.h"
+#include "types/cluster.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -23,3 +24,5 @@ struct worker;
 uint64_t last_stop_as_of(const struct worker *w, struct slice key);
 /* True if the key has had successors, and none of them has run ever since. */
 bool last_stop_outdates(const struct worker *w, struct slice key, uint64_t hash);
+/* True if that node was a serving owner of the key at the end of this node's last run. */
+bool last_stop_has_owner(const struct worker *w, node_id id, struct slice key, uint64_t hash);

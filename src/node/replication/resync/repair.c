@@ -5,6 +5,7 @@
 #include "node/replication/missed_writes.h"
 #include "node/replication/quorum.h"
 #include "node/replication/resync/handoff.h"
+#include "node/replication/resync/last_stop.h"
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
 
@@ -158,6 +159,14 @@ owner_has_judged(const struct worker *w, struct slice key, uint64_t hash)
     }
     if (v->next == v->ring && v->node[primary].is_unchanged && count > 0 && owner[0] == primary) {
         return level != WRITE_LEVEL_QUORUM;
+    }
+    for (unsigned i = 0; level != WRITE_LEVEL_QUORUM && i < count; i++) {
+        const struct view_node *n = &v->node[owner[i]];
+
+        if (owner[i] != v->self && n->serving && !n->is_behind &&
+            last_stop_has_owner(w, n->info.id, key, hash)) {
+            return true;
+        }
     }
     for (unsigned i = 0; level == WRITE_LEVEL_ALL && i < count; i++) {
         const struct view_node *n = &v->node[owner[i]];

@@ -629,7 +629,8 @@ Test(handoff, record_is_dropped_if_its_successor_may_have_lost_a_newer_one)
             was->serving = row[k].has_served && was->info.id != mesh_id(returns);
             was->info.nonce += row[k].has_restarted;
         }
-        m.left[returns] = left;
+        m.saved[returns] = left;
+        m.has_handed_over = true;
         put_unverified(returns, 150, 9);
         cr_expect(row[k].wins != 0 || client_reads(OTHER) == 0, "%s", row[k].why);
         pass(SEC);

@@ -719,6 +719,36 @@ Test(repair, evicted_copy_of_a_replaced_node_deletes_a_key_at_all_only_if_a_memb
     }
 }
 
+/* FORMER has lost its copy in a power cut, beside a third node that is behind. */
+Test(repair, lost_copy_spares_a_key_whose_other_owner_has_run_throughout)
+{
+    enum { STAYED, RESTARTED, WAS_OUT };
+
+    for (int next = STAYED; next <= WAS_OUT; next++) {
+        end();
+        begin();
+        struct view *saved = view_copy(m.node[FORMER].worker->view, 0);
+
+        m.sure_until = m.node[FORMER].worker->now;
+        uint64_t version = store_version_at(m.node[FORMER].node->store, m.sure_until - SEC);
+
+        put(FORMER, "a", version);
+        put(NEXT, "a", version);
+        evict();
+        removals_flood(version + 256);
+        saved->node[view_find(saved, mesh_id(NEXT))].serving = next != WAS_OUT;
+        m.saved[FORMER] = saved;
+        m.lag = VIEW_LAG_ANY;
+        m.is_behind[NEXT] = next == RESTARTED;
+        take_over(true);
+        resync_await();
+        cr_expect_eq(has_value(NEXT), next == STAYED, "case %d", next);
+        m.saved[FORMER] = NULL;
+        mesh_settle_and_sweep(&m);
+        view_free(saved);
+    }
+}
+
 /* The primary has restarted while FORMER was away, and FORMER has evicted its copy. */
 Test(repair, evicted_copy_spares_a_key_at_all_if_any_owner_has_served_throughout)
 {
