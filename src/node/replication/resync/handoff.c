@@ -337,6 +337,7 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
         /* The repair after the early walk may still need it, to replace an even older value. */
         if (p->offers->stage != HANDOFF_EARLY) {
             store_drop_unverified(w->ctx, r->key, hash, r->version);
+            metric_add(&w->metrics, M_OFFERS_OUTDATED, 1);
         }
         return;
     }
