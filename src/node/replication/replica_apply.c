@@ -162,6 +162,9 @@ record_lose(struct worker *w, const struct store_record *r)
     uint64_t hash = store_hash(r->key);
 
     store_drop_outdated(w->ctx, r->key, hash, r->version);
+    if (r->touches != 0) {
+        (void)store_do_without(w->ctx, r); /* its note also outdates the earlier expiry times */
+    }
     if (w->node->wal) {
         wal_buffer_put_note(w->node->wal, w->index, hash, r->version);
     }

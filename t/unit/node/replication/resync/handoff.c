@@ -594,6 +594,22 @@ Test(handoff, refused_offer_leaves_its_sender_no_doubt_about_the_offered_version
     cr_expect_eq(store_decide_handoff(sender->ctx, &offered), STORE_MISSING);
 }
 
+Test(handoff, replica_without_the_value_refuses_an_expiry_time_that_a_touch_has_replaced)
+{
+    struct store_record untouched = { .key = key, .version = version(150), .as_of = UINT64_MAX };
+    char line[100];
+    struct drive d;
+
+    put(PRIMARY, 150, 2000);
+    m.held[REPLICA][PRIMARY] = true; /* it cannot fetch the value */
+    mesh_client(&m, PRIMARY, &d);
+    mesh_say(&m, &d, line, (size_t)snprintf(line, sizeof line, "touch %s 99\r\n", name), DRIVE_ALL);
+    pass(50 * MSEC);
+    cr_assert_eq(visible(REPLICA), 0);
+    cr_expect_eq(store_decide_handoff(m.node[REPLICA].worker->ctx, &untouched), STORE_PURGED);
+    drive_fini(&d);
+}
+
 /* -- after an orderly stop --------------------------------------------------------------------- */
 
 static void
