@@ -379,7 +379,10 @@ cluster_rules_apply(struct finding_list *l, struct slice cluster)
         l->is_gateway = is_gateway;
     }
     finding_list_add_if(l, FINDING_unprotected, stat_rows_says(s.head, "unprotected", "yes"));
-    finding_list_add_if(l, FINDING_seeds_stale, stat_rows_says(s.head, "seeds", "stale"));
+    /* After a full stop, the seeds may be the members that have yet to start. */
+    finding_list_add_if(l, FINDING_seeds_stale,
+                        stat_rows_says(s.head, "seeds", "stale") &&
+                            !(s.away > 0 && stat_rows_says(s.head, "isolated", "yes")));
     finding_list_add_if(l, FINDING_seeds_unresolved, stat_rows_says(s.head, "seeds", "unresolved"));
     if (is_gateway) {
         gateway_check(l, s.head);

@@ -109,8 +109,10 @@ def last_node_is_forgotten() -> None:
             store(c.node(0), records(b"page", 9000, VALUE))
             owners = c.owners(list(records(b"sesskept", 300)))
             ended, kept = stop_and_lose_the_last_disk(c)
-            for index in 0, 1:
-                c.restart(index)
+            early = c.restart(0)
+            c.until(lambda: "stopped later" in early.ctl("status")[1], "node 0 waits", 90)
+            tap.ok("set join" not in early.ctl("status")[1], "status does not blame the seeds")
+            c.restart(1)
             c.until(lambda: c.node(1).logs("ran on after this one"), "node 1 waits", 90)
             name = "127.0.0.1:%d" % c.client_ports[2]
             c.until(lambda: c.node(1).ctl("forget", name)[0] == 0, "node 2 is forgotten")

@@ -30,16 +30,16 @@ struct sync_member {
 };
 
 struct sync_verdict {
-    bool is_in_sync;       /* by this node and by all others */
-    bool is_settled;       /* likewise */
-    enum sync_fault fault; /* this node's own worst fault */
-    node_id peer;          /* that it concerns; without a fault: the slowest replica */
-    usec_t replicated_at;  /* replicas have acknowledged all its writes before this time */
+    bool is_in_sync;        /* by this node and by all others */
+    bool is_settled;        /* likewise */
+    enum sync_fault fault;  /* this node's own worst fault */
+    node_id peer;           /* that it concerns; without a fault: the slowest replica */
+    usec_t replicated_at;   /* replicas have acknowledged all its writes before this time */
     usec_t delivered_until; /* all members have all writes with older versions; 0: unknown */
-    bool is_ready;         /* it serves, and has all its replicas */
-    bool is_isolated;      /* it should have a cluster, and has none */
-    bool copies;           /* it fetches replicas from other nodes */
-    bool is_skewed;        /* replication from or to it was refused for clock skew */
+    bool is_ready;          /* it serves, and has all its replicas */
+    bool is_isolated;       /* it should have a cluster, and has none */
+    bool copies;            /* it fetches replicas from other nodes */
+    bool is_skewed;         /* replication from or to it was refused for clock skew */
 };
 
 /* v is a view of the node that the calling thread holds. ret_members is NULL, or has room for
