@@ -60,6 +60,15 @@ stream_watch(struct stream *s, int events)
 
 enum stream_flushed { STREAM_EMPTY, STREAM_LEFT, STREAM_BROKEN };
 
+/* Notes errno.  Returns true if the stream goes on all the same. */
+static bool
+stream_survives(struct stream *s)
+{
+    s->error = (int16_t)errno;
+    return (errno == EPIPE || errno == ECONNRESET) && s->ops->survives_reset != NULL &&
+           s->ops->survives_reset(s->arg);
+}
+
 /* Classifies errno after a failed send. */
 static enum stream_flushed
 stream_refused(struct stream *s)
@@ -67,8 +76,7 @@ stream_refused(struct stream *s)
     if (errno == EAGAIN || errno == EWOULDBLOCK || errno == ENOBUFS) {
         return STREAM_LEFT;
     }
-    s->error = (int16_t)errno;
-    return STREAM_BROKEN;
+    return stream_survives(s) ? STREAM_EMPTY : STREAM_BROKEN;
 }
 
 size_t
@@ -287,7 +295,11 @@ stream_read(struct stream *s)
         stream_turn_end(s);
         return false;
     }
-    s->error = (int16_t)errno;
+    if (stream_survives(s)) {
+        s->eof = true;
+        s->ops->rx_end(s->arg);
+        return true;
+    }
     stream_close(s, STREAM_RESET);
     return false;
 }

@@ -58,6 +58,9 @@ struct stream_ops {
     bool (*is_over)(void *arg);
     /* Last callback, after close(); the owner may free the stream.  tls_error() still works. */
     void (*closed)(void *arg, enum stream_end why);
+    /* The socket has failed.  True if the owner has dropped its output, and wants the rest of the
+     * input.  May be NULL. */
+    bool (*survives_reset)(void *arg);
     /* The TLS handshake has completed.  May be NULL. */
     void (*shaken)(void *arg);
     /* True if unsent bytes hold scarce memory: the kernel then takes them beyond

@@ -3,6 +3,7 @@
 #include "node/auth/login_check.h"
 #include "node/core/app_stats.h"
 #include "node/core/conn_table.h"
+#include "node/core/fair_queue.h"
 #include "node/core/gateway_table.h"
 #include "node/core/hit_meter.h"
 #include "node/core/near_table.h"
@@ -49,7 +50,9 @@ worker_free(struct worker *w)
     wal_wait_fini(w);
     stats_member_poll(w); /* the daemon has ended all requests */
     freelist_fini(&w->upload_spare);
+    fair_queue_wake_all(w); /* frees the places of closed clients */
     freelist_fini(&w->deferred_spare);
+    freelist_fini(&w->fair.spare_groups);
     replyq_pool_fini(&w->replyq);
     flash_reader_fini(w);
     buf_free(&w->blob);

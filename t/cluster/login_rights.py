@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Only operators have all rights, and no missing, late or invalid file widens a right."""
 
+import contextlib
 import os
 import signal
 import sys
@@ -152,6 +153,23 @@ def removed_user_loses_connections_and_streams():
             tap.is_(shop.ask(b"mg shop:k\r\n"), b"EN\r\n", "a new password closes none")
 
 
+def tenant_leaves_connections_to_others():
+    with tenants.files() as f, Node(0, *f.options, "--operators=admin", "-c", "90") as node, \
+            contextlib.ExitStack() as held:
+        def log_in(name):
+            conn = held.enter_context(node.conn())
+            return conn, conn.ask(login(b"pw", name))
+
+        count = 0
+        while (last := log_in(b"shop"))[1] == b"STORED\r\n":
+            count += 1
+        tap.is_(last[1], b"SERVER_ERROR too many open connections of this user\r\n", "it is told")
+        tap.ok(last[0].closed(), "and disconnected")
+        tap.between(count, 76, 81, "it has most connections")
+        tap.is_([log_in(name)[1] for name in (b"bank", b"admin")], [b"STORED\r\n"] * 2,
+                "another tenant and an operator get in")
+
+
 def config_check_names_logins():
     with tenants.files(SHOP) as f, Node(0) as node:
         f.users.write_text("#old:pw\n" + users("root", "shop", "stray"))
@@ -169,4 +187,5 @@ if __name__ == "__main__":
     tap.run([operators_hold_where_the_setting_is_missing,
              rights_narrow_at_once_and_widen_by_agreement, former_tenant_stays_one,
              files_remember_tenants, process_without_its_cluster_grants_nothing,
-             removed_user_loses_connections_and_streams, config_check_names_logins])
+             removed_user_loses_connections_and_streams, tenant_leaves_connections_to_others,
+             config_check_names_logins])

@@ -16,6 +16,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import flashing  # noqa: E402
+import overloading  # noqa: E402
 import pauses  # noqa: E402
 import tap  # noqa: E402
 import verdicts  # noqa: E402
@@ -517,6 +518,19 @@ def small_witness():
         shows(c.node(witness), "witness_too_small")
 
 
+def overload():
+    with Cluster(1, **NAMED) as c, c.gateway(HTTP) as gateway:
+        poll(lambda: gateway.once(b"set k 0 0 1\r\nx\r\n") == b"STORED\r\n")
+        with c.throttled(0, stopped=0.2, running=0.001):
+            with overloading.writers(gateway, 4):
+                shows(gateway, "throttled", gone="overloaded")
+            with overloading.writers(gateway, 8, timeout=1):
+                shows(gateway, "overloaded")
+                said = lines(gateway, "overloaded")
+        check("commands for n0 is full; 127.0.0.1 sends" in str(said), "it names both ends", said)
+        shows(gateway, gone="throttled overloaded")
+
+
 def changes():
     with Cluster(3, rereplicate_after="1h", **NAMED) as c:
         node = c.node(0)
@@ -545,7 +559,7 @@ if __name__ == "__main__":
                      logins, changes, seeds, memory_and_connections, encryption, pools_and_prefixes,
                      disk, gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit,
                      sole_seed, run_without_a_marker, authorities, suspicion, narrowed_tenant,
-                     rotation, early_start, small_witness, reserves_that_cannot_grow],
+                     rotation, early_start, small_witness, reserves_that_cannot_grow, overload],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")

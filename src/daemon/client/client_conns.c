@@ -59,6 +59,12 @@ client_rx_end(void *arg)
     session_rx_end(((struct client_conn *)arg)->session);
 }
 
+static bool
+client_survives_reset(void *arg)
+{
+    return session_survives_reset(((struct client_conn *)arg)->session);
+}
+
 /* Holds the replies to a node or gateway for one loop iteration if a link has unsent output.  That
  * may be the copy of a write, which a crash after the reply would lose. */
 static bool
@@ -254,6 +260,7 @@ static const struct stream_ops client_ops = {
     .park = client_park,
     .is_over = client_is_over,
     .closed = client_closed,
+    .survives_reset = client_survives_reset,
     .shaken = client_shaken,
     .must_spill = client_must_spill,
     .may_batch_rx = client_batch_may_rx,

@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#define OWN_TO_FREE 8 /* so a single tenant can have 89 % of max_connections */
+
 static void
 refusal_note(struct worker *w, const struct conn_addr *from, enum auth_verdict verdict,
              struct slice name)
@@ -63,6 +65,21 @@ login_check(struct client *d, struct slice name, struct slice password)
     return login_conclude(d, verdict, name);
 }
 
+/* True if a tenant has so many connections that the free ones are for other users. This is the
+ * dynamic threshold of Choudhury and Hahne (1998), by which some stay free. */
+static bool
+has_too_many(const struct node *n, struct slice name)
+{
+    int64_t free = SETTINGS_LIVE(n->settings->net.max_connections);
+
+    free -= metric_get(&n->shared, M_CURR_CONNS) - 1; /* without the one that logs in */
+    for (unsigned i = 0; i < n->worker_count; i++) {
+        free -= metric_get(&n->workers[i]->metrics, M_CURR_CONNS);
+    }
+    return conn_table_count_user(n->conns, name) >= OWN_TO_FREE * (free > 1 ? free : 1) &&
+           tenant_state_of(n, name, tenant_of_gateway(n)) != TENANT_NONE;
+}
+
 enum reply_code
 login_conclude(struct client *d, enum auth_verdict verdict, struct slice name)
 {
@@ -73,6 +90,11 @@ login_conclude(struct client *d, enum auth_verdict verdict, struct slice name)
         return RPL_NOTHING;
     }
     metric_add(&w->metrics, M_AUTH_CMDS, 1);
+    if (verdict == AUTH_OK && has_too_many(w->node, name)) {
+        metric_add(&w->metrics, M_REJECTED_CONNS, 1);
+        d->closing = true;
+        return RPL_LOGIN_FULL;
+    }
     if (verdict == AUTH_OK) {
         w->node->has_external_users = auth_get_lookup(w->node->auth) != NULL;
         return name.len > 0 && login_set_user(d, name) ? RPL_OK : RPL_LOGIN_WRONG;

@@ -10,7 +10,9 @@ enum __attribute__((packed)) blocked_reason {
     BLOCKED_NONE,
     BLOCKED_ROOM,        /* room for replies: client_peer_replied() */
     BLOCKED_REPLIES,     /* the replies to its forwarded commands: client_peer_replied() */
-    BLOCKED_VIEW,        /* a ring barrier, a lease or a busy link: peers_tick() */
+    BLOCKED_VIEW,        /* a ring barrier or a lease: peers_tick() */
+    BLOCKED_TURN,        /* room in a window: fair_queue_wake_next() */
+    BLOCKED_LINK,        /* of a peer: room for copies in a link's queue: peers_tick() */
     BLOCKED_WAL,         /* room in the log buffer: wal_wait_poll() */
     BLOCKED_LOGIN,       /* the external user database: login_poll() */
     BLOCKED_BUFFER,      /* memory for the rest of a long request: session_memory_poll() */
@@ -27,7 +29,8 @@ struct blocked_queue {
 
 /* One per worker. Zeroed: no client waits. */
 struct blocked_queues {
-    /* ROOM, REPLIES and FLASH_VALUE stay empty, because each client's own events end them. */
+    /* ROOM, REPLIES and FLASH_VALUE stay empty, because each client's own events end them. TURN has
+     * queues of its own. */
     struct blocked_queue blocked[BLOCKED_REASONS];
     struct blocked_queue woken;
 };

@@ -5,7 +5,7 @@
  * nodes, and the queues of links. The measures get stricter as it fills:
  *
  *   up to 1/2        the limit of each client's unsent replies (worker.owes_max) shrinks
- *   3/8 for links    writes wait for a busy node that they need (forward/admit.h)
+ *   3/8 for links    the windows of a busy node shrink (forward/overload.h)
  *   1/2 for links    that node misses writes, and commands for it fail
  *   5/8              only one client at a time may continue a long request
  *   7/8              the driver closes clients that hold buffers and make no progress

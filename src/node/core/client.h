@@ -13,6 +13,7 @@
 #include "node/core/reply_writer.h"
 #include "node/core/replyq.h"
 #include "node/core/worker.h"
+#include "proto/peer.h"
 #include "proto/text.h"
 #include "types/metrics.h"
 
@@ -40,9 +41,10 @@ enum __attribute__((packed)) client_protocol {
 /* Where the client's current command resumes after its remote replies have arrived. */
 enum __attribute__((packed)) client_resume_point {
     BEGUN_NOTHING,
-    BEGUN_FLUSH, /* these three are still at the front of the input */
+    BEGUN_FLUSH, /* these four are still at the front of the input */
     BEGUN_LINE,
     BEGUN_NEAR,
+    BEGUN_TURN,
     BEGUN_WALK,
 };
 
@@ -79,8 +81,6 @@ struct client {
     bool                     is_datagram; /* no more input will follow */
     bool                     lost;    /* a reply was lost; the connection must close */
     bool                     is_woken; /* blocked_wake() was called */
-    bool                     line_failed;  /* a key of the current multiget has failed */
-    bool                     line_reports_error; /* such a failure ends it with an error */
     bool                     flush_failed : 1; /* a node has not confirmed flush_all */
     bool                     flush_again : 1;  /* a node asks for another round: flush_all.h */
     unsigned                 flush_round : 3;
@@ -88,11 +88,18 @@ struct client {
     bool                     is_logged_in : 1;
     bool                     has_late_values : 1; /* a read from flash has timed out for it */
     uint8_t                  flush_began; /* the second of its flush_all, modulo 256 */
-    bool                     flush_refused; /* a node does not allow flush_all */
-    bool                     part_first;   /* peer_server_tx() put a chunk before the replies */
+    bool                     flush_refused : 1; /* a node does not allow flush_all */
+    bool                     is_overdue : 1;    /* it has waited too long for a turn */
+    bool                     is_gone : 1;       /* its connection is reset, but input remains */
+    bool                     has_read_all : 1;  /* the last read has emptied the socket */
+    bool                     line_failed : 1;   /* a key of the current multiget has failed */
+    bool                     line_reports_error : 1; /* such a failure ends it with an error */
+    bool                     part_first : 1;    /* peer_server_tx() began with a chunk */
+    bool                     has_timed_out : 1; /* its input waits behind that: forward_stall.h */
     enum blocked_reason      blocked;
     enum client_resume_point begun;
-    bool                     has_timed_out; /* its input waits behind that: forward_stall.h */
+    uint8_t                  reply_units;  /* as expect, but without a cautious start */
+    uint32_t                 behind_since; /* its first wait for a turn since has_read_all, or 0 */
     /* estimated bytes of the next remote reply; 0: no sample yet */
     uint32_t                 expect;
     uint32_t                 credit;   /* bytes asked of held values: forward_pull.h */
@@ -119,6 +126,7 @@ struct client {
 #define CLIENT_EXPECT_NEW  (2u << 10)   /* the same for client_allowance() */
 #define CLIENT_EXPECT_LONG (256u << 10) /* the estimate after a chunked reply of unknown size */
 #define CLIENT_ALLOWANCE   (64u << 10)  /* bytes; a frame's least allowance while there is room */
+#define CLIENT_REPLY_UNIT  256u         /* bytes */
 
 /* Returns the estimated size of the next remote reply in bytes. */
 static inline size_t
@@ -134,6 +142,22 @@ client_allowance(const struct client *d, size_t replies)
     size_t bytes = replies * (d->expect > 0 ? d->expect : CLIENT_EXPECT_NEW);
 
     return bytes < d->worker->owes_max ? bytes : d->worker->owes_max;
+}
+
+/* Returns what the client's command, which has a key, takes of a window. */
+static inline struct flow_window_charge
+client_charge(const struct client *d, const struct command *c)
+{
+    bool writes = op_has(c->op, CMD_WRITE);
+    uint32_t reply = d->reply_units < UINT8_MAX ? d->reply_units * CLIENT_REPLY_UNIT : d->expect;
+    uint32_t bytes = c->has_value ? c->value_len : writes ? 0 : reply;
+    bool is_awaited = write_level_of_key(d->worker->node->settings, c->key) != WRITE_LEVEL_ONE;
+
+    return (struct flow_window_charge){
+        .bytes = FLOW_WINDOW_COMMAND + (bytes < FLOW_WINDOW_MAX ? bytes : FLOW_WINDOW_MAX),
+        .kind = (writes ? FLOW_WINDOW_WRITE : 0) | (is_awaited ? FLOW_WINDOW_AWAITED : 0) |
+                (bytes > PEER_INLINE_MAX ? FLOW_WINDOW_LONG : 0),
+    };
 }
 
 /* Returns the client's newest deferred reply with one of these reasons, or NULL. */

@@ -1,4 +1,5 @@
 #include "node/core/conn_table.h"
+#include "base/hash.h"
 #include "base/row_table.h"
 #include "base/spin.h"
 #include "encoding/uri.h"
@@ -8,11 +9,19 @@
 #include <string.h>
 
 #define COPY_MAX 64u /* rows per lock acquisition */
+#define USERS    4096u
 
 struct conn_table {
     struct spin      lock;
     struct row_table table;
+    uint32_t         of_user[USERS]; /* open rows, by the hash of their user */
 };
+
+static uint32_t *
+user_count(struct conn_table *c, const struct conn_row *row)
+{
+    return &c->of_user[hash_bytes(row->user, strlen(row->user)) % USERS];
+}
 
 struct conn_table *
 conn_table_new(void)
@@ -67,8 +76,23 @@ void
 conn_table_set_user(struct conn_table *c, struct conn_row *row, struct slice name)
 {
     spin_lock(&c->lock);
+    *user_count(c, row) -= row->user[0] != '\0';
     conn_table_print_user(name, row);
+    *user_count(c, row) += row->user[0] != '\0';
     spin_unlock(&c->lock);
+}
+
+uint32_t
+conn_table_count_user(struct conn_table *c, struct slice name)
+{
+    struct conn_row row;
+
+    conn_table_print_user(name, &row);
+    spin_lock(&c->lock);
+    uint32_t count = *user_count(c, &row);
+
+    spin_unlock(&c->lock);
+    return count;
 }
 
 void
@@ -78,6 +102,7 @@ conn_table_close(struct conn_table *c, struct conn_row *row)
     spin_lock(&c->lock);
     assert(row->open);
     row->open = false;
+    *user_count(c, row) -= row->user[0] != '\0';
     atomic_store_explicit(&row->state, CONN_CLOSED, memory_order_relaxed);
     row_table_release(&c->table, row);
     spin_unlock(&c->lock);

@@ -44,6 +44,8 @@ void conn_table_free(struct conn_table *c);
 struct conn_row *conn_table_open(struct conn_table *c, int fd, const struct conn_addr *peer,
                                  const struct conn_addr *local, usec_t now);
 void conn_table_set_user(struct conn_table *c, struct conn_row *row, struct slice name);
+/* Returns the open rows of that user. Rarely, those of another one count too. */
+uint32_t conn_table_count_user(struct conn_table *c, struct slice name);
 /* Writes a name as conn_row.user has it. */
 void conn_table_print_user(struct slice name, struct conn_row *ret);
 void conn_table_close(struct conn_table *c, struct conn_row *row);

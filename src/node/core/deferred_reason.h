@@ -14,6 +14,7 @@ enum deferred_reason {
     DEFERRED_FLASH = 1 << 4,       /* values from flash: flash_read_end() */
     DEFERRED_FLASH_VALUE = 1 << 5, /* the same, but it only ends BLOCKED_FLASH_VALUE */
     DEFERRED_MEMBER = 1 << 6,      /* another member's statistics: stats_member_poll() */
+    DEFERRED_TURN = 1 << 7,        /* no reply, but the client's place in fair_queue.h */
 };
 
 /* Where a reply goes. Zeroed: behind the replies that the running client has so far. */

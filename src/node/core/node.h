@@ -16,6 +16,7 @@
 #include "node/core/gateway_inbox.h"
 #include "node/core/heartbeat.h"
 #include "node/core/node_config.h"
+#include "node/core/overload_state.h"
 #include "node/core/node_pools.h"
 #include "node/core/node_rights.h"
 #include "node/core/slow_nodes.h"
@@ -206,6 +207,7 @@ struct node {
     _Atomic(usec_t)       moved_at;   /* ... and the last progress of any transfer */
     struct key_filter    *stand_in_keys;  /* node/replication/resync/stand_in.h */
     _Atomic uint64_t      stand_in_ended; /* view_stand_in.since of the last one that is void */
+    struct overload_log overload;
 };
 
 /* Returns the steady time now, as adjusted by debugtime. Any thread. */

@@ -1,4 +1,5 @@
 #include "node/core/tenant.h"
+#include "base/hash.h"
 #include "encoding/uri.h"
 #include "node/core/node.h"
 #include "settings/login_names.h"
@@ -22,6 +23,7 @@ tenant_new(const struct node *n, struct slice login, struct slice forced)
         t->node = n;
         t->login = slice_of(memcpy(t->names, login.ptr, login.len), login.len);
         t->forced = slice_of(memcpy(t->names + login.len, forced.ptr, forced.len), forced.len);
+        t->hash = (uint32_t)hash_bytes(t->names, login.len + forced.len);
     }
     return t;
 }

@@ -40,6 +40,7 @@ struct tenant {
     bool is_line_admitted; /* the current multiget, under this table: rights.c */
     uint8_t limit_count;   /* NAMED: at least 1, and the least right counts; else 0 */
     struct tenant_limit limit[2 * (RIGHTS_NEWS_ASKED + 2)];
+    uint32_t hash;       /* of both names; equal for the connections of one tenant */
     struct slice login;  /* may be empty */
     struct slice forced; /* limits the rights in any case; may be empty */
     char names[];

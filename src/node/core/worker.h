@@ -147,6 +147,8 @@ struct worker {
     uint32_t              unblocked;  /* clients that a disk has blocked until this iteration */
     usec_t                unblocked_usec; /* the sum of their waits */
     struct metrics        forwarded;  /* outcomes at a gateway: node/forward/outcomes.h */
+    struct fair_queues    fair;       /* of the clients that wait for their turn */
+    struct overload_log_vote overload;
     struct slice          key_prefix; /* that setting: node/session/prefixed_batch.h */
 };
 

@@ -2,7 +2,6 @@
 #include "encoding/tokenize.h"
 #include "node/core/upload.h"
 #include "node/peer/link_gateway.h"
-#include "settings/write_level.h"
 
 #define RING_NEW_TIME USEC_PER_SEC /* that a ring barrier normally takes at most */
 
@@ -52,47 +51,6 @@ admit_waits_for_new_ring(struct client *client, const struct command *c)
     client->ring = (uint16_t)(ring | (is_new ? CLIENT_RING_NEW : 0));
     return is_new && route_has_key(c) && route_command(w, c) != ROUTE_HERE &&
            key_must_wait(client, c);
-}
-
-/* True if the link has a long backlog that is worth waiting for. At level one, only a burst is: a
- * replica that lags would set the pace of its primary. So would a demoted one, unless a quorum
- * needs it. */
-static bool
-link_is_busy(const struct worker *w, uint16_t node)
-{
-    const struct link *l = peers_at(w->peers, node);
-
-    if (!l || l->state != LINK_UP || w->now - l->heard >= LINK_SILENCE || !link_is_slow(l)) {
-        return false;
-    }
-    if (w->view->node[node].is_demoted && (!w->uses_quorum || w->view->replicas > 2)) {
-        return false;
-    }
-    return !l->oldest || w->now - l->oldest->sent_at < LINK_SILENCE ||
-           !write_level_uses_one(w->node->settings);
-}
-
-bool
-admit_waits_for_busy_link(struct client *client, const struct command *c)
-{
-    const struct worker *w = client->worker;
-    uint16_t node[VIEW_REPLICAS_MAX];
-    unsigned count = 1;
-
-    if (!w->view || !w->peers || !route_has_key(c)) {
-        return false;
-    }
-    node[0] = route_command(w, c);
-    if (node[0] == ROUTE_HERE) {
-        count = view_replicas(w->view, c->key, c->hash, node);
-    }
-    for (unsigned i = 0; i < count; i++) {
-        if (link_is_busy(w, node[i])) {
-            peers_hold(w->peers, client);
-            return true;
-        }
-    }
-    return false;
 }
 
 bool

@@ -5,6 +5,8 @@
  * checks below. The function is inline, so a caller pays only for its own checks. The client of a
  * standalone node without a log skips it for complete commands, because all of them run.
  *
+ * A command that passes may still find its way full: overload.h has the last word.
+ *
  * Commands of one client on one key use one link and so stay in order. These cases stay at the
  * front of the input until all earlier commands are answered:
  * - a large value, which is sent in chunks
@@ -34,7 +36,7 @@ enum admit_check {
     ADMIT_CHECK_ROOM = 1 << 4,    /* the log has room. Reads wait too, or they overtake writes */
     ADMIT_CHECK_AGE = 1 << 5,     /* it was not held up on its way, or the sender must try again */
     ADMIT_CHECK_OWNER = 1 << 6,   /* it runs here and now, or likewise */
-    ADMIT_CHECK_LINKS = 1 << 7,   /* the links can take its value */
+    ADMIT_CHECK_ALONE = 1 << 7,   /* a value that is forwarded in chunks travels alone */
     ADMIT_CHECK_PRIMARY = 1 << 8, /* no ring barrier or lease is pending for its key */
     ADMIT_CHECK_MEMORY = 1 << 9,  /* with flash: its value finds memory without an eviction */
     ADMIT_CHECK_VALUE = 1 << 10,  /* with flash: the value that it changes is in memory */
@@ -44,13 +46,13 @@ enum admit_check {
 enum admit_origin {
     /* a client's command, with its whole value */
     ADMIT_CLIENT = ADMIT_CHECK_ORDER | ADMIT_CHECK_LOG | ADMIT_CHECK_BATCH | ADMIT_CHECK_DISK |
-                   ADMIT_CHECK_LINKS | ADMIT_CHECK_PRIMARY | ADMIT_CHECK_MEMORY | ADMIT_CHECK_VALUE,
+                   ADMIT_CHECK_ALONE | ADMIT_CHECK_PRIMARY | ADMIT_CHECK_MEMORY | ADMIT_CHECK_VALUE,
     /* a client's streamed value: before it, before each part, and after the last part */
     ADMIT_UPLOAD_BEGIN =
         ADMIT_CHECK_ORDER | ADMIT_CHECK_LOG | ADMIT_CHECK_DISK | ADMIT_CHECK_MEMORY,
     ADMIT_UPLOAD_PART = ADMIT_CHECK_LOG | ADMIT_CHECK_MEMORY,
     ADMIT_UPLOAD_END =
-        ADMIT_CHECK_ORDER | ADMIT_CHECK_LINKS | ADMIT_CHECK_PRIMARY | ADMIT_CHECK_VALUE,
+        ADMIT_CHECK_ORDER | ADMIT_CHECK_ALONE | ADMIT_CHECK_PRIMARY | ADMIT_CHECK_VALUE,
     /* another node's command, and the last chunk of its value; flash: see peer_parked.h */
     ADMIT_PEER = ADMIT_CHECK_ROOM | ADMIT_CHECK_AGE | ADMIT_CHECK_OWNER,
     ADMIT_PEER_UPLOAD_END = ADMIT_CHECK_AGE | ADMIT_CHECK_OWNER,
@@ -75,9 +77,6 @@ struct admission {
 bool admit_waits_for_replies(struct client *client);
 /* The same, but only if the command could overtake a retry of one of them. */
 bool admit_waits_for_new_ring(struct client *client, const struct command *c);
-/* Blocks a client with a value while a link that the write needs is busy, and returns true then.
- * A silent peer misses the write instead, and so does a replica that lags at level one. */
-bool admit_waits_for_busy_link(struct client *client, const struct command *c);
 /* Blocks a gateway's client that asks for the cluster's status until the nodes have reported. */
 bool admit_waits_for_reports(struct client *client, const struct command *c);
 /* The same for the cluster's totals, which are to include the client's earlier writes. */
@@ -144,16 +143,6 @@ admit_from_peer(const struct worker *w, const struct command *c, uint16_t node)
                                .node = node };
 }
 
-/* True if a client must wait with a value: for a busy link, or to send its chunks alone. */
-static inline bool
-admit_waits_for_links(struct client *client, const struct command *c, uint16_t node)
-{
-    return (__builtin_expect(client->worker->buffers.links != BUFFER_AMPLE, 0) && c->has_value &&
-            admit_waits_for_busy_link(client, c)) ||
-           (node != ROUTE_HERE && c->has_value && c->value_len > PEER_INLINE_MAX &&
-            admit_waits_for_replies(client));
-}
-
 /* node is the command's route, or ROUTE_UNKNOWN. c->hash must be set if the command has a key. */
 static inline __attribute__((always_inline)) struct admission
 admit_command(struct client *client, const struct command *c, enum admit_origin origin,
@@ -184,7 +173,8 @@ admit_command(struct client *client, const struct command *c, enum admit_origin 
     if (checks & ADMIT_CHECK_OWNER) {
         return admit_from_peer(w, c, node);
     }
-    if ((checks & ADMIT_CHECK_LINKS) && w->view && admit_waits_for_links(client, c, node)) {
+    if ((checks & ADMIT_CHECK_ALONE) && node != ROUTE_HERE && c->has_value &&
+        c->value_len > PEER_INLINE_MAX && admit_waits_for_replies(client)) {
         return block;
     }
     if (node != ROUTE_HERE) {

@@ -12,6 +12,7 @@
 #include "node/forward/sent_keys.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
+#include "node/replication/replica_wait.h"
 #include "node/replication/replicate.h"
 #include "node/stats/slow_commands.h"
 #include "types/tracepoints.h"
@@ -94,6 +95,11 @@ frame_command(struct client *d, struct link *l, const struct command *c, enum pe
         return true;
     }
     link_add(l, n + inlined, slot);
+    if (slot) {
+        struct flow_window_charge charge = client_charge(d, c);
+
+        link_charge(l->open_frame, &l->window[charge.kind], charge);
+    }
     if (__builtin_expect(l->peers->has_near, 0)) {
         near_track_sent(l->open_frame, c);
     }
@@ -338,6 +344,9 @@ forward_expire(struct link *l, usec_t now)
 {
     bool unsent = false;
 
+    if (link_check_stall(l) || l->state != LINK_UP) {
+        replica_wait_end_paced(l);
+    }
     while (l->first && l->first->deadline <= now) {
         struct request *r = l->first;
 

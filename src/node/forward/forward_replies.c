@@ -102,8 +102,10 @@ static inline void
 answer_learn(const struct request *r, size_t n)
 {
     struct client *d = r->deferred.client;
-    size_t was = client_expected_reply(d);
+    size_t was = client_expected_reply(d), units = n / CLIENT_REPLY_UNIT;
 
+    units = d->expect > 0 ? (d->reply_units + units + (units > d->reply_units)) / 2 : units;
+    d->reply_units = (uint8_t)(units < UINT8_MAX ? units : UINT8_MAX);
     d->expect = (uint32_t)(was - was / 4 + n / 4);
     if (n >= CONDITIONAL_READ_MIN) {
         conditional_read_earn(r->link, n);

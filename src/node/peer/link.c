@@ -1,6 +1,7 @@
 #include "node/peer/link.h"
 #include "node/core/blocked.h"
 #include "node/core/deferred.h"
+#include "node/core/fair_queue.h"
 #include "node/core/worker.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
@@ -41,6 +42,7 @@ link_free(struct link *l)
     }
     assert(!l->first && !l->paused && !l->open_frame && !l->copying && l->state == LINK_DOWN);
     p = l->peers;
+    fair_queue_wake_all(p->worker);
     sendq_drop(&l->out, &p->pool);
     bulkq_drop(&l->bulk, p->worker->ctx);
     recvbuf_clear(&l->in);
@@ -88,6 +90,36 @@ link_is_slow(const struct link *l)
 }
 
 bool
+link_check_stall(const struct link *l)
+{
+    struct worker *w = l->peers->worker;
+    bool is_stalled = l->first && w->now - l->moved_at >= LINK_STALL;
+
+    w->fair.stalled_at = is_stalled ? w->now : w->fair.stalled_at;
+    return is_stalled;
+}
+
+bool
+link_sets_pace(const struct link *l, const struct view_node *n)
+{
+    return l->state == LINK_UP && !n->is_demoted && !link_check_stall(l);
+}
+
+void
+link_discharge(struct request *r)
+{
+    bool has_records = request_has_records(r);
+
+    for (; r->charged != 0; r->charged &= (uint8_t)(r->charged - 1)) {
+        unsigned kind = (unsigned)__builtin_ctz(r->charged);
+
+        flow_window_end(has_records ? &r->link->copies : &r->link->window[kind],
+                        (struct flow_window_charge){ r->charge[kind], kind },
+                        r->peers->worker->now - (has_records ? r->sent_at : r->asked));
+    }
+}
+
+bool
 link_allow(struct link *l, usec_t now)
 {
     if (l->is_gone || !link_has_room(l, l->peers->worker)) {
@@ -132,6 +164,7 @@ flight_add(struct link *l, struct request *r)
         l->first = r;
     }
     if (l->flight++ == 0) {
+        l->moved_at = l->peers->worker->now;
         l->awaited = l->peers->worker->now;
         due = l->awaited + LINK_SILENCE < due ? l->awaited + LINK_SILENCE : due;
     }
@@ -150,6 +183,7 @@ void
 link_pause(struct link *l, struct request *r)
 {
     link_take_off(l, r);
+    link_discharge(r);
     r->is_paused = true;
     r->prev = NULL;
     r->next = l->paused;
@@ -190,9 +224,12 @@ link_take_off(struct link *l, struct request *r)
 void
 link_renew(struct link *l, struct request *r, usec_t deadline)
 {
+    usec_t moved_at = l->first ? l->moved_at : l->peers->worker->now;
+
     link_take_off(l, r);
     r->deadline = deadline;
     flight_add(l, r);
+    l->moved_at = moved_at;
 }
 
 bool
@@ -325,6 +362,9 @@ link_take_all(struct link *l)
         link_renew(l, l->paused, l->paused->deadline);
     }
     all = l->first;
+    for (struct request *r = all; r; r = r->next) {
+        link_discharge(r);
+    }
     sendq_drop(&l->out, &l->peers->pool);
     bulkq_drop(&l->bulk, l->peers->worker->ctx);
     l->first = NULL;

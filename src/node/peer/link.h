@@ -37,8 +37,9 @@
 
 #define LINK_QUEUE_MAX  (8u << 20) /* bytes that wait to be sent; more are refused */
 #define LINK_FLIGHT_MAX 10000u     /* frames that await replies; more are refused */
-#define LINK_RENEWALS_MAX 8 /* deadline extensions for a slow but responding node */
+#define LINK_RENEWALS_MAX 2 /* deadline extensions for a slow but responding node */
 #define LINK_SILENCE    (100 * USEC_PER_MSEC) /* without input while replies are due: report it */
+#define LINK_STALL      (400 * USEC_PER_MSEC) /* without progress: a pause or fault, no overload */
 
 struct held_wait;
 struct client;
@@ -75,6 +76,8 @@ struct request {
     uint16_t            missing;       /* replies that have not arrived */
     enum request_kind   kind;
     bool                is_paused;     /* in the link's list of paused requests, without a block */
+    uint8_t             charged;       /* bit i: charge[i] is valid */
+    uint32_t            charge[FLOW_WINDOW_CLASSES]; /* bytes in the link's windows */
     bool                in_parts;      /* has records with a value in the bulk queue */
     union {
         struct { /* COMMANDS, FLUSH, COALESCED */
@@ -162,6 +165,7 @@ struct link {
     usec_t                 lost;       /* when its last connection ended */
     usec_t                 heard;      /* time of the last input; see link_ping_answered() */
     usec_t                 awaited;    /* since when replies are due, or the last report of it */
+    usec_t                 moved_at;   /* of the last input or sent chunk, or when it got work */
     usec_t                 parts_at;   /* time of the last reply chunk */
     usec_t                 pinged;     /* time of the unanswered ping; 0: none */
     usec_t                 reported;   /* a gateway's last ping: link_gateway.h */
@@ -196,6 +200,9 @@ struct link {
     uint64_t               prefixes_sent; /* store_prefix_changes() then: prefix_sync.h */
     usec_t                 prefixes_at;   /* the earliest time for further ones */
     struct link_stats_row *row;        /* of "stats peers" */
+    struct flow_window     window[FLOW_WINDOW_CLASSES]; /* of its commands */
+    struct flow_window     copies;     /* of its records at level one */
+    bool                   has_paced;  /* replies at level one may wait for those */
     struct link_route      route;
     struct link_pace       pace;
     usec_t                 totals_asked; /* when a gateway last did: link_gateway.h */
@@ -228,6 +235,33 @@ link_has_room(const struct link *l, const struct worker *w)
     return l->out.unsent < LINK_QUEUE_MAX && l->flight < LINK_FLIGHT_MAX &&
            (w->buffers.links != BUFFER_EXHAUSTED || !link_is_slow(l));
 }
+/* True if its queue is nearly full. */
+static inline bool
+link_is_crowded(const struct link *l)
+{
+    return l->out.unsent + l->bulk.bytes > LINK_QUEUE_MAX / 4 * 3;
+}
+
+/* True if writes at level one are to slow down for the link's node, n. They do not for one that
+ * stands still, is unreachable or is demoted. */
+bool link_sets_pace(const struct link *l, const struct view_node *n);
+/* True if replies are due, and nothing has moved for LINK_STALL. Notes that for fair_queue.h. */
+bool link_check_stall(const struct link *l);
+
+/* Counts a command or record of the request in its link's window, until it is answered. */
+static inline void
+link_charge(struct request *r, struct flow_window *f, struct flow_window_charge charge)
+{
+    uint32_t had = (r->charged >> charge.kind & 1) != 0 ? r->charge[charge.kind] : 0;
+
+    r->charge[charge.kind] = had + charge.bytes;
+    r->charged |= (uint8_t)(1u << charge.kind);
+    f->flight += charge.bytes;
+}
+
+/* Takes the request out of those windows. May be repeated. */
+void link_discharge(struct request *r);
+
 /* True if the link and its circuit breaker admit a command now. */
 bool link_allow(struct link *l, usec_t now);
 /* Returns room for n <= PEER_COMMAND_MAX + PEER_INLINE_MAX bytes in the waiter's open frame.

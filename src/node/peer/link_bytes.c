@@ -46,7 +46,8 @@ static void
 link_hear(struct link *l, const struct peer_frame *f, usec_t now)
 {
     if (f->type != PEER_VIEW) {
-        l->heard = now;
+        (void)link_check_stall(l);
+        l->heard = l->moved_at = now;
         l->news_good = true;
     }
 }
@@ -120,6 +121,9 @@ link_tx_done(struct link *l, size_t n)
     size_t frames;
 
     zones_count(l, M_CROSS_ZONE_OUT, n);
+    if (l->bulk.bytes > 0) { /* no reply comes before the end of a value */
+        l->moved_at = l->part_first || n > l->out.unsent ? p->worker->now : l->moved_at;
+    }
     if (l->part_first) {
         n -= bulkq_done(&l->bulk, p->worker->ctx, n);
         sendq_done(&l->out, &p->pool, n);

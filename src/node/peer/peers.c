@@ -1,5 +1,6 @@
 #include "node/peer/peers.h"
 #include "node/core/client.h"
+#include "node/core/fair_queue.h"
 #include "node/core/worker.h"
 #include "node/peer/link_gateway.h"
 #include "node/peer/link_ping.h"
@@ -9,6 +10,7 @@
 
 #define TICK_IDLE   USEC_PER_SEC
 #define HELD_LOOK   (20 * USEC_PER_MSEC)
+#define TURNS_LOOK  (10 * USEC_PER_MSEC)
 #define RX_SLACK    64u
 #define SPARE_BLOCKS 64u /* of all workers together: 4 MiB */
 
@@ -51,6 +53,7 @@ peers_free(struct peers *p)
         l->is_gone = true;
         link_down(l, p->worker->now);
     }
+    fair_queue_wake_all(p->worker);
     p->ops->peers_fini(p);
     for (uint32_t i = 0; i < p->request_count; i++) {
         free(p->request[i]);
@@ -228,6 +231,7 @@ ring_follow(struct peers *p, const struct view *v, usec_t now)
             p->copies_old--;
         }
     }
+    fair_queue_wake_all(p->worker);
     p->primaries = primaries;
     p->ring_number = v->ring_number;
     p->ring_since = now;
@@ -404,6 +408,30 @@ peers_hold(struct peers *p, struct client *d)
     p->due = p->worker->now + HELD_LOOK < p->due ? p->worker->now + HELD_LOOK : p->due;
 }
 
+void
+peers_look_soon(struct peers *p)
+{
+    p->due = p->worker->now + TURNS_LOOK < p->due ? p->worker->now + TURNS_LOOK : p->due;
+}
+
+/* A command waits for its turn as long as it would wait for its reply. */
+static void
+turns_step(struct peers *p, usec_t now)
+{
+    struct worker *w = p->worker;
+    bool is_stalled = now - w->fair.stalled_at <= LINK_SILENCE;
+
+    blocked_end_all(w, BLOCKED_LINK);
+    if (w->fair.first && now - p->expired_at >= TURNS_LOOK) {
+        p->expired_at = now;
+        fair_queue_expire(w, is_stalled ? SETTINGS_LIVE(w->node->settings->cluster.peer_timeout)
+                                        : link_timeout(w));
+    }
+    if (w->fair.first) {
+        peers_look_soon(p);
+    }
+}
+
 /* -- timers ------------------------------------------------------------------------------------ */
 
 usec_t
@@ -499,6 +527,7 @@ peers_tick(struct peers *p, usec_t now)
         }
         link_show(l, now);
     }
+    turns_step(p, now);
     peers_finish(p); /* report_gap() opens frames, and a link must not be freed with one */
     peers_count_buffers(p);
 }

@@ -122,6 +122,9 @@ struct peers {
     struct replica_heat *heat;
     usec_t            lookups_at;    /* when all that waits is sent next: key_lookup.h */
     usec_t            kept_until;    /* it looks for questions of copy_keep.h often until then */
+    struct flow_window own[FLOW_WINDOW_CLASSES]; /* of the replies that wait for replicas */
+    usec_t            crowded_at;    /* when a copy last found link_is_crowded() */
+    usec_t            expired_at;    /* the last fair_queue_expire() */
     struct sendq_pool pool;
     char             *rx;          /* WORKER_RX_BYTES: receive buffer shared by the links */
     struct peers_report report;
@@ -224,6 +227,8 @@ void peers_relay_unread(struct peers *p);
 void peers_relay_read(struct peers *p, uint64_t ring_number);
 /* Suspends the client until the next view, or briefly, if it is not blocked by then. */
 void peers_hold(struct peers *p, struct client *d);
+/* Makes the next tick come soon, for a connection that waits because of overload. */
+void peers_look_soon(struct peers *p);
 /* Returns false if so many circuit breakers are open that the fault is probably local. */
 bool peers_may_open(const struct peers *p);
 /* True if a command for a lost node can wait for a replica to take over. A gateway without any link

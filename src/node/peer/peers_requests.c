@@ -92,6 +92,7 @@ peers_request_new(struct peers *p)
     /* slot[] is set as commands are added. */
     memset(r, 0, offsetof(struct request, index));
     r->position = 0;
+    r->charged = 0;
     r->count = r->missing = 0;
     r->begun = r->held = r->pulled = 0;
     r->joiners = NULL;
@@ -109,6 +110,9 @@ void
 peers_request_free(struct peers *p, struct request *r)
 {
     assert(!r->deferred.client && !(request_has_records(r) && r->held_replies));
+    if (r->charged != 0) {
+        link_discharge(r);
+    }
     if (r->block) {
         sendq_release(&p->pool, r->block);
     }

@@ -20,6 +20,8 @@ struct held_reply {
     unsigned               need;         /* minimum of have for success */
     bool                   failed;
     bool                   is_quorum;
+    bool                   is_paced;     /* at level one: it succeeds whatever the replicas do */
+    struct flow_window_charge charge;    /* of the worker's own window, unless asked is 0 */
     usec_t                 asked;        /* 0: the client is a peer, which times the command */
     struct quorum_write    quorum;       /* if is_quorum */
     struct held_reply     *unagreed_next;
@@ -75,6 +77,7 @@ held_end(struct worker *w, struct held_reply *held)
 
     if (held->asked != 0) {
         own_wait_end(w, "(replicas)", w->now - held->asked, 1);
+        flow_window_end(&w->peers->own[held->charge.kind], held->charge, w->now - held->asked);
     }
     if (held->failed) {
         w->deferred_errors++;
@@ -200,7 +203,8 @@ held_start(struct exec_ctx *x, struct held_reply *m)
 {
     const struct exec_acks *t = &x->acks;
 
-    m->failed = t->missed;
+    m->is_paced = t->level == WRITE_LEVEL_ONE;
+    m->failed = t->missed && !m->is_paced;
     m->missing = t->count;
     m->have = 1;
     m->is_quorum = t->level == WRITE_LEVEL_QUORUM;
@@ -216,9 +220,11 @@ bool
 replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
                   const struct deferred_target *target)
 {
+    bool is_paced = x->acks.level == WRITE_LEVEL_ONE;
     struct held_reply *held;
 
-    if (x->acks.level == WRITE_LEVEL_ONE || (x->acks.count == 0 && !x->acks.missed)) {
+    if (is_paced ? x->acks.count == 0 || r->code == RPL_ON_FLASH
+                 : x->acks.count == 0 && !x->acks.missed) {
         return false;
     }
     held = x->acks.count == 0        ? NULL
@@ -227,8 +233,14 @@ replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
     if (held) {
         held_start(x, held);
         held->asked = target->is_peer ? 0 : x->worker->now;
+        if (held->asked != 0) {
+            held->charge = client_charge(x->client, c);
+            x->worker->peers->own[held->charge.kind].flight += held->charge.bytes;
+        }
         own_wait_begin(x->worker, !target->is_peer);
-        return true;
+    }
+    if (held || is_paced) {
+        return held != NULL;
     }
     /* No replica was reachable, or there is no memory to wait. */
     if (r->code == RPL_HIT && r->pinned) {
@@ -251,6 +263,26 @@ replica_wait_move(struct request *from, struct request *to)
 }
 
 void
+replica_wait_end_paced(struct link *l)
+{
+    for (struct request *r = l->has_paced ? l->oldest : NULL; r; r = r->newer) {
+        for (struct held_wait **at = &r->held_replies; *at;) {
+            struct held_reply *m = (*at)->of;
+
+            if (!m->is_paced) {
+                at = &(*at)->next;
+                continue;
+            }
+            *at = (*at)->next;
+            if (--m->missing == 0) {
+                held_end(l->peers->worker, m);
+            }
+        }
+    }
+    l->has_paced = l->has_paced && l->copying;
+}
+
+void
 replica_wait_acked(struct request *r, enum replica_wait_end end)
 {
     struct worker *w = r->link->peers->worker;
@@ -263,7 +295,7 @@ replica_wait_acked(struct request *r, enum replica_wait_end end)
 
         r->held_replies = r->held_replies->next;
         m->have += end == REPLICA_ACKED;
-        m->failed = m->failed || end == REPLICA_FAILED;
+        m->failed = m->failed || (end == REPLICA_FAILED && !m->is_paced);
         m->quorum.is_skipped |= end == REPLICA_DEAD;
         if (--m->missing == 0) {
             m->failed = m->failed || m->have < m->need;

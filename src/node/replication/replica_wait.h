@@ -4,6 +4,9 @@
  * The write level (one, quorum or all) depends on the settings and the key's prefix. The reply is
  * built at execution, and held until the replication frames (replicate.h) are acknowledged.
  *
+ * A reply at level one is held only while a replica is behind (node/forward/overload.h). That slows
+ * its client down, and never fails the write.
+ *
  * All calls: the worker's thread. Tested in t/unit/node/replication/replicate.c.
  */
 #pragma once
@@ -12,6 +15,7 @@
 #include "types/reply.h"
 
 struct deferred_target;
+struct link;
 struct request;
 
 /* Sets the write level before a command. Returns false without a quorum: do not execute it. */
@@ -32,6 +36,8 @@ enum replica_wait_end {
 };
 /* Lets the replies that wait for one frame wait for another instead. */
 void replica_wait_move(struct request *from, struct request *to);
+/* Ends the waits at level one for a replica that makes no progress. */
+void replica_wait_end_paced(struct link *l);
 /* Reports the outcome, and sends the replies that waited only for this frame. */
 void replica_wait_acked(struct request *r, enum replica_wait_end end);
 /* Sends the replies that no longer wait for a lease or an epoch; see quorum_write_check(). */

@@ -1,5 +1,6 @@
 #include "node/replication/replicate.h"
 #include "cluster/view_quorum.h"
+#include "node/core/overload_log.h"
 #include "node/peer/peers.h"
 #include "node/replication/copies/copy_role.h"
 #include "node/replication/copies/key_heat.h"
@@ -233,6 +234,28 @@ demoted_is_skipped(const struct exec_ctx *x, struct slice key)
     return 2 * serving > view_quorum_replicas(v);
 }
 
+/* Counts a copy at level one. Returns true if the reply is to wait for it, because the replica is
+ * behind. */
+static bool
+copy_is_paced(const struct exec_ctx *x, struct link *l, const struct view_node *n,
+              const struct record *r)
+{
+    size_t bytes = r->known ? 0 : r->value.len < FLOW_WINDOW_MAX ? r->value.len : FLOW_WINDOW_MAX;
+    bool is_behind = !flow_window_has_room(&l->copies) ||
+                     (x->worker->buffers.links != BUFFER_AMPLE && link_is_slow(l));
+
+    link_charge(l->copying, &l->copies,
+                (struct flow_window_charge){ FLOW_WINDOW_COMMAND + (uint32_t)bytes, 0 });
+    if (!is_behind || !link_sets_pace(l, n)) {
+        return false;
+    }
+    if (l->oldest && x->worker->now - l->oldest->sent_at > FLOW_WINDOW_TARGET) {
+        overload_log_add(x->client, FLOW_WINDOW_COMMAND + (uint32_t)bytes, l->node, true, false);
+    }
+    l->has_paced = true;
+    return true;
+}
+
 /* Sends the record to one current or future replica.  A known one has its value all the same,
  * unless that is on flash. */
 static void
@@ -261,7 +284,9 @@ send_to_replica(struct exec_ctx *x, uint16_t target, const struct record *writte
         x->acks.missed = x->acks.missed || n->serving;
         return;
     }
-    if (x->acks.level != WRITE_LEVEL_ONE && !(n->is_demoted && demoted_is_skipped(x, r.key))) {
+    w->peers->crowded_at = link_is_crowded(l) ? w->now : w->peers->crowded_at;
+    if (x->acks.level == WRITE_LEVEL_ONE ? copy_is_paced(x, l, n, &r)
+                                         : !(n->is_demoted && demoted_is_skipped(x, r.key))) {
         told_add(x, l->copying);
     }
     metric_add(&w->metrics, M_COPIES_SENT, 1);

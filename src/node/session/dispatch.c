@@ -15,6 +15,7 @@
 #include "node/forward/forward_stall.h"
 #include "node/forward/near_read.h"
 #include "node/forward/peer_server.h"
+#include "node/forward/overload.h"
 #include "node/forward/remote.h"
 #include "node/session/batch.h"
 #include "node/session/login.h"
@@ -71,6 +72,8 @@ dispatch_reset(struct client *d)
     d->line_reports_error = false;
     d->flush_failed = false;
     d->expect = 0;
+    d->behind_since = 0;
+    d->is_overdue = false;
 }
 
 /* Continues a key dump, or a walk over all keys. */
@@ -170,6 +173,31 @@ dispatch_primary(struct client *client, const struct command *c)
     flash_reply_send(client, c, &r);
 }
 
+/* Executes, forwards or refuses an admitted command with a key. Returns false if it must wait. */
+static inline bool
+dispatch_keyed(struct client *client, struct command *c, uint16_t target)
+{
+    enum near_read_result near =
+        target != ROUTE_HERE ? near_read(client, c, target) : NEAR_READ_FORWARD;
+
+    if (near != NEAR_READ_FORWARD) {
+        return near == NEAR_READ_ANSWERED;
+    }
+    enum overload_verdict verdict = overload_admit(client, c, target);
+
+    client->begun = verdict == OVERLOAD_WAIT ? BEGUN_TURN : BEGUN_NOTHING;
+    if ((verdict == OVERLOAD_WAIT || verdict == OVERLOAD_SKIP) && client->worker->peers->has_near) {
+        near_track_unsent(client->worker->peers, c);
+    } else if (verdict == OVERLOAD_REFUSE) {
+        remote_fail(client, c, RPL_OVERLOADED);
+    } else if (verdict == OVERLOAD_RUN && target != ROUTE_HERE) {
+        remote_command(client, c, target);
+    } else if (verdict == OVERLOAD_RUN) {
+        dispatch_primary(client, c);
+    }
+    return verdict != OVERLOAD_WAIT;
+}
+
 /* Executes or forwards an admitted command in a cluster. Returns false if it is not finished. */
 static __attribute__((noinline)) bool
 dispatch_cluster(struct client *client, struct command *c, const struct worker_mark *mark)
@@ -181,16 +209,10 @@ dispatch_cluster(struct client *client, struct command *c, const struct worker_m
         client->line_reports_error = true;
         c->last = false;
     }
-    if (mark->target != ROUTE_HERE) {
-        enum near_read_result near = near_read(client, c, mark->target);
-
-        if (near == NEAR_READ_FORWARD) {
-            remote_command(client, c, mark->target);
-        } else if (near == NEAR_READ_BLOCKED) {
+    if (route_has_key(c)) {
+        if (!dispatch_keyed(client, c, mark->target)) {
             return false;
         }
-    } else if (route_has_key(c)) {
-        dispatch_primary(client, c);
     } else if (c->op == OP_FLUSH_ALL) {
         return flush_all_run(client, c);
     } else {

@@ -160,6 +160,8 @@ user_enters(struct own *o, struct slice user, struct slice password)
 
     if (code == RPL_LOGIN_LATER) {
         SAY(o, "-ERR too many failed logins, try again later\r\n");
+    } else if (code == RPL_LOGIN_FULL) {
+        SAY(o, "-ERR max number of clients reached\r\n");
     } else if (code == RPL_LOGIN_WRONG) {
         SAY(o, "-WRONGPASS invalid username-password pair or user is disabled.\r\n");
     } else if (code == RPL_OK) {

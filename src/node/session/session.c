@@ -1,6 +1,7 @@
 #include "node/session/session.h"
 #include "node/auth/auth.h"
 #include "node/core/conn_table.h"
+#include "node/core/fair_queue.h"
 #include "node/core/reply_writer.h"
 #include "node/core/tenant.h"
 #include "node/core/upload.h"
@@ -25,6 +26,8 @@
 
 /* Of the first read after a large value. Most of a further one is then not copied twice. */
 #define HEAD_BYTES 2048u
+#define SHORT_READ 4096u /* bytes; batches and TLS never end a read sooner while more has arrived */
+#define CALLS_NSEC 4000  /* about the time of a read and a short send */
 #define CREDIT_MAX (512u << 10) /* bytes; also limits one read */
 
 /* Bytes of a value that count as progress: a trickle of single bytes must not hold memory. */
@@ -181,6 +184,9 @@ session_poll(struct worker *w)
     if (w->member_waits) {
         stats_member_poll(w);
     }
+    if (w->fair.worker.flight > 0) {
+        fair_queue_share_reset(w);
+    }
 }
 
 bool
@@ -196,7 +202,7 @@ session_next_woken(struct worker *w)
 {
     struct session *s;
 
-    if (!w->queues.woken.first) {
+    if (!w->queues.woken.first && !(w->fair.first && fair_queue_wake_next(w))) {
         return NULL;
     }
     s = session_of(blocked_take_woken(w));
@@ -371,6 +377,24 @@ session_keep_input(struct session *s)
     }
 }
 
+/* Runs a time slice in the tenant's turn, and counts it together with its system calls. Input that
+ * could not be kept runs at once, and so does all without a clock. */
+static __attribute__((noinline)) void
+session_run_shared(struct session *s)
+{
+    struct client *d = &s->client_state;
+    nsec_t (*timer)(void) = d->worker->time_slice.clock;
+
+    if (timer && session_may_keep(s) && !fair_queue_share_begin(d)) {
+        d->work = false;
+        return;
+    }
+    nsec_t began = timer ? timer() : 0;
+
+    dispatch_run(d);
+    fair_queue_share_end(d, (timer ? timer() - began : 0) + CALLS_NSEC + (nsec_t)d->out.bytes / 4);
+}
+
 /* Runs one time slice with the worker's buffers. */
 static void
 session_run(struct session *s, usec_t now)
@@ -386,7 +410,11 @@ session_run(struct session *s, usec_t now)
         atomic_store_explicit(&s->client_state.row->last_cmd, now, memory_order_relaxed);
     }
     watch_refresh(w);
-    dispatch_run(&s->client_state);
+    if (__builtin_expect(s->client_state.tenant != NULL || w->fair.last_tenant != 0, 0)) {
+        session_run_shared(s);
+    } else {
+        dispatch_run(&s->client_state);
+    }
     if (s->client_state.in.rest.len > 0) {
         session_keep_input(s);
     }
@@ -488,6 +516,19 @@ session_rx_space(struct session *s)
     return room;
 }
 
+/* Ends the client's backlog if the read before this one, of n bytes, has emptied the socket. */
+static void
+session_catch_up(struct session *s, size_t n)
+{
+    struct client *d = &s->client_state;
+
+    if (d->blocked == BLOCKED_NONE) {
+        d->behind_since = d->has_read_all ? 0 : d->behind_since;
+        d->is_overdue = false;
+    }
+    d->has_read_all = n < s->rx_room && n < SHORT_READ;
+}
+
 void
 session_rx(struct session *s, size_t n, usec_t now)
 {
@@ -517,6 +558,8 @@ session_rx(struct session *s, size_t n, usec_t now)
     }
     if (d->serve) {
         peer_server_received(d, now);
+    } else if (w->view) {
+        session_catch_up(s, n);
     }
     s->rx_room = 0;
     session_run(s, now);
@@ -525,10 +568,34 @@ session_rx(struct session *s, size_t n, usec_t now)
 void
 session_rx_end(struct session *s)
 {
+    if (s->client_state.behind_since != 0 && !s->client_state.is_gone &&
+        client_awaits_event(&s->client_state)) {
+        fair_queue_note_close(&s->client_state, false);
+    }
     s->ended = true;
     if (s->client_state.serve) {
         bulkq_pull_all(s->client_state.bulk);
     }
+}
+
+bool
+session_survives_reset(struct session *s)
+{
+    struct client *d = &s->client_state;
+    bool is_held = d->worker->view && (d->work || d->blocked != BLOCKED_NONE);
+    struct iovec next;
+
+    if (d->serve || d->watcher || d->dump || !(d->is_gone || d->behind_since != 0 || is_held)) {
+        return false;
+    }
+    if (!d->is_gone && !s->ended && d->behind_since != 0 && client_owes(d)) {
+        fair_queue_note_close(d, true);
+    }
+    d->is_gone = true;
+    while (session_tx(s, &next, 1) > 0) {
+        session_tx_done(s, next.iov_len);
+    }
+    return !session_is_over(s);
 }
 
 bool
@@ -632,7 +699,7 @@ session_is_busy(const struct session *s)
     const struct client *d = &s->client_state;
 
     return d->pending || d->waiting || d->discard > 0 || d->out.bytes > 0 || d->watcher ||
-           d->serve || client_find_deferred(d, DEFERRED_FORWARD | DEFERRED_MEMBER);
+           d->serve || client_find_deferred(d, DEFERRED_FORWARD | DEFERRED_MEMBER | DEFERRED_TURN);
 }
 
 bool

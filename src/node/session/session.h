@@ -85,6 +85,9 @@ void session_rx(struct session *s, size_t n, usec_t now);
 
 /* Reports a half-close. Received commands are answered before session_is_over(). */
 void session_rx_end(struct session *s);
+/* Reports a failed read or send. Returns true if the driver is to go on as after a half-close, or a
+ * complete send. A client that has had to wait may have sent deletes that have not run yet. */
+bool session_survives_reset(struct session *s);
 
 /* True if input remains because the time slice or the room for replies ran out. Call
  * session_resume() when the replies are sent, or in the next loop iteration. */

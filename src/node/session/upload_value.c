@@ -4,6 +4,7 @@
 #include "node/core/route.h"
 #include "node/core/upload.h"
 #include "node/forward/admit.h"
+#include "node/forward/overload.h"
 #include "node/forward/remote.h"
 #include "node/session/rights.h"
 #include "node/stats/client_load.h"
@@ -135,6 +136,26 @@ upload_end_refused(struct client *d)
     upload_free(w, p);
 }
 
+/* Returns false if a completed upload has to wait because of overload, or has been dropped. */
+static bool
+upload_has_turn(struct client *d, uint16_t target)
+{
+    struct upload *p = d->pending;
+    enum overload_verdict verdict = overload_admit(d, &p->command, target);
+
+    if (verdict == OVERLOAD_RUN || verdict == OVERLOAD_WAIT) {
+        return verdict == OVERLOAD_RUN;
+    }
+    upload_drop(d);
+    (void)upload_value_discard(d);
+    d->pending = NULL;
+    if (verdict == OVERLOAD_REFUSE) {
+        remote_fail(d, &p->command, RPL_OVERLOADED);
+    }
+    upload_free(d->worker, p);
+    return false;
+}
+
 /* Executes a completed upload. Takes ownership of item; NULL: the value had a bad terminator. */
 static void
 upload_execute(struct client *d, const struct command *c, uint16_t target, struct item *item)
@@ -216,10 +237,13 @@ upload_value_continue(struct client *d)
         upload_end_refused(d);
         return true;
     }
+    if (c->protocol != PROTO_BINARY && d->in.rest.len < 2) {
+        return false;
+    }
+    if (w->view && !upload_has_turn(d, admission.node)) {
+        return d->pending == NULL;
+    }
     if (c->protocol != PROTO_BINARY) {
-        if (d->in.rest.len < 2) {
-            return false;
-        }
         if (d->in.rest.ptr[0] != '\r' || d->in.rest.ptr[1] != '\n') {
             item = NULL;
         }

@@ -8,6 +8,7 @@
 #include "findings/server_rules.h"
 #include "node/core/app_stats.h"
 #include "node/core/gateway_table.h"
+#include "node/core/overload_log.h"
 #include "node/peer/link_gateway.h"
 #include "node/stats/refused_tenants.h"
 #include "node/stats/setup_findings.h"
@@ -17,6 +18,7 @@
 #include <stdlib.h>
 
 #define REFUSAL_LASTS  (10 * USEC_PER_SEC)
+#define THROTTLED_MIN  (3 * USEC_PER_SEC)
 #define EVICTION_LASTS (60 * USEC_PER_SEC)
 #define EARLY_SECONDS  60   /* as in the alert MagpieEvictsEarly */
 #define FULL           0.95 /* of the memory */
@@ -150,6 +152,24 @@ evictions_check(struct finding_list *l, const struct worker *w, const int64_t *m
                         max_items > 0 && (double)metric[M_CURR_ITEMS] >= FULL * (double)max_items);
 }
 
+static void
+overload_check(struct finding_list *l, const struct worker *w)
+{
+    char name[CLUSTER_NAME_MAX];
+
+    spin_lock(&w->node->overload.lock);
+    struct overload_log_entry e = w->node->overload.last;
+
+    spin_unlock(&w->node->overload.lock);
+    bool refuses = e.refused_at != 0 && w->now - e.refused_at < REFUSAL_LASTS;
+
+    if (refuses || (w->now - e.at < OVERLOAD_LOG_GAP && e.at - e.since >= THROTTLED_MIN)) {
+        finding_list_add(l, refuses ? FINDING_overloaded : FINDING_throttled, 0, "%s for %s\t%s",
+                         e.is_replica ? "copies" : "commands",
+                         e.node != 0 ? view_name(w->view, e.node, name) : "a replica", e.client);
+    }
+}
+
 /* Adds what only the growth of counters shows. */
 static void
 counters_check(struct finding_list *l, const struct worker *w, struct slice node)
@@ -163,6 +183,7 @@ counters_check(struct finding_list *l, const struct worker *w, struct slice node
     finding_list_add_if(l, FINDING_max_connections,
                         has_grown(w, &o->rejections, m.value[M_REJECTED_CONNS], REFUSAL_LASTS) ||
                             atomic_load(&w->node->accepting) == 0);
+    overload_check(l, w);
     evictions_check(l, w, m.value, stat_rows_number(node, "memory_used"));
     spin_lock(&o->lock);
     struct refused_tenants refused = o->refused;

@@ -121,7 +121,15 @@ conn_recv(struct conn *c, void *room, size_t n)
         have = 1 + rng_below(&c->host->rng, have);
         n = n < have ? n : have;
     }
-    return tcp_recv(c->tcp, room, n);
+    ssize_t got = tcp_recv(c->tcp, room, n);
+    struct loop *l = c->loop;
+
+    if (got > 0 && c->host->nsec_per_byte > 0) {
+        l->busy_until = l->busy_until > c->host->world->now ? l->busy_until : c->host->world->now;
+        l->busy_until += got * c->host->nsec_per_byte / NSEC_PER_USEC;
+        loop_hurry(l);
+    }
+    return got;
 }
 
 /* -- sessions ---------------------------------------------------------------------------------- */
@@ -140,8 +148,11 @@ session_flush(struct conn *c)
             return FLUSH_EMPTY;
         }
         n = tcp_send(c->tcp, iov, count);
+        if (n == TCP_RESET) {
+            return session_survives_reset(c->session) ? FLUSH_EMPTY : FLUSH_BROKEN;
+        }
         if (n < 0) {
-            return n == TCP_RESET ? FLUSH_BROKEN : FLUSH_LEFT;
+            return FLUSH_LEFT;
         }
         session_tx_done(c->session, (size_t)n);
     }
@@ -194,7 +205,7 @@ session_read(struct conn *c)
     n = conn_recv(c, room.iov_base, room.iov_len);
     if (n > 0) {
         session_rx(c->session, (size_t)n, host_now(c->host));
-    } else if (n == 0) {
+    } else if (n == 0 || (n == TCP_RESET && session_survives_reset(c->session))) {
         c->eof = true;
         session_rx_end(c->session);
     } else if (n == TCP_RESET) {

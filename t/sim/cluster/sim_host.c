@@ -126,7 +126,9 @@ loop_hurry(struct loop *l)
 {
     struct host *h = l->host;
 
-    if (l->turn.place == 0 && h->slow_period > 0) {
+    if (l->busy_until > h->world->now) {
+        timer_set(h->world, &l->turn, l->busy_until);
+    } else if (l->turn.place == 0 && h->slow_period > 0) {
         timer_set(h->world, &l->turn,
                   h->world->now + host_quota_wait(h) + 5 + (usec_t)rng_below(&h->rng, 20));
     } else if (l->turn.place == 0) {

@@ -71,6 +71,7 @@ struct loop {
     uint64_t walked;     /* the view of its last walk over the links */
     uint64_t sweep_from; /* its connections with lower numbers have no deadline */
     bool due; /* the wake timer ran */
+    usec_t busy_until; /* with nsec_per_byte: no iteration starts earlier */
 };
 
 struct host {
@@ -94,6 +95,7 @@ struct host {
     double drift;    /* clock drift, as a fraction */
     usec_t slowness; /* largest delay of a loop iteration */
     usec_t slow_period; /* not 0: instead, it stands still for that long in each such period */
+    unsigned nsec_per_byte; /* the time that a worker needs for its input; 0: none */
     uint8_t protocol;  /* the level that some of its runs announce; 0: all have MEMBER_LEVEL */
     bool may_be_old;   /* those runs lack voters, as release 0.1.0 does */
     bool may_stall;    /* live voters may be unable to talk until it gives up the votes */

@@ -38,6 +38,8 @@ struct site {
     /* Further processes, on the ports from SITE_PORT_GATEWAYS on. */
     void (*accept_gateway)(void *gateways, struct tcp_end *end, int port);
     void *gateways;
+    int64_t bytes_per_sec;         /* of its streams, in each direction; 0: no limit */
+    usec_t sends_until, gets_until; /* its network is busy until then */
 };
 
 #define SITE_PORT_GATEWAYS 20000

@@ -99,11 +99,25 @@ tcp_settle(struct tcp *t)
 
 /* -- segments ---------------------------------------------------------------------------------- */
 
+/* Returns when so many bytes have passed a site's network, if they reach it at that time. */
+static usec_t
+bandwidth_wait(const struct site *s, usec_t *busy_until, usec_t at, size_t len)
+{
+    if (s->bytes_per_sec == 0) {
+        return at;
+    }
+    at = at > *busy_until ? at : *busy_until;
+    return *busy_until = at + (usec_t)len * USEC_PER_SEC / s->bytes_per_sec;
+}
+
 static void
 segment_put(struct tcp_end *e, enum segment_kind kind, size_t len)
 {
     struct sim_network *p = e->tcp->paths;
-    usec_t at = p->world->now + path_delay(p, e->site, tcp_other(e)->site);
+    struct site *from = &p->site[e->site], *to = &p->site[tcp_other(e)->site];
+    usec_t sent = bandwidth_wait(from, &from->sends_until, p->world->now, len);
+    usec_t got = bandwidth_wait(to, &to->gets_until, p->world->now, len);
+    usec_t at = (sent > got ? sent : got) + path_delay(p, e->site, tcp_other(e)->site);
 
     while (sim_network_chance(p, p->path[e->site][tcp_other(e)->site].loss)) {
         at += TCP_RETRANSMIT;

@@ -163,7 +163,7 @@ echo_closed(void *arg, enum stream_end why)
 static const struct stream_ops echo_ops = {
     echo_rx_space, echo_wants_more, NULL, echo_rx,   echo_rx_end,  echo_tx,     echo_tx_done,
     echo_has_work, echo_resume,     echo_park, echo_is_over, echo_closed,
-    NULL, NULL, NULL, NULL, NULL, NULL,
+    NULL, NULL, NULL, NULL, NULL, NULL, NULL,
 };
 
 static struct loop loop;

@@ -17,14 +17,16 @@ enum lane_state { LANE_UNUSED, LANE_RUNS, LANE_ENDED };
 struct lane {
     struct page_pull pull;
     enum lane_state state;
-    size_t charged; /* bytes, for the request in flight */
+    uint32_t expected; /* bytes in the window */
+    size_t charged;    /* bytes, for the request in flight */
 };
 
 struct page_lanes {
     struct page_pull *lead; /* its times are those of all lanes together */
     size_t page_bytes;      /* what a reply probably has */
     unsigned flight;
-    bool is_ending; /* a lane has ended, so an unused one would get nothing */
+    struct flow_window window; /* of the pages in flight */
+    bool is_ending;            /* a lane has ended, so an unused one would get nothing */
     struct lane lane[LANES];
 };
 
@@ -71,7 +73,7 @@ window_has_room(const struct page_lanes *all, const struct worker *w)
     size_t of_node = atomic_load(&w->node->pulls) * each;
 
     return all->flight == 0 ||
-           (all->flight * each < FLIGHT_MAX &&
+           (all->flight * each < FLIGHT_MAX && flow_window_has_room(&all->window) &&
             of_node < SETTINGS_LIVE(w->node->settings->store.memory_limit) / FLIGHT_SHARE &&
             (!w->flash || store_room(w->node->store, 2 * (of_node + each)) != STORE_ROOM_NONE));
 }
@@ -88,6 +90,8 @@ pace_follow(struct worker *w, struct page_lanes *all, struct lane *sent)
     usec_t by_rate = page_pull_charge(w->node, (int64_t)sent->charged, from);
 
     sent->state = LANE_RUNS;
+    sent->expected = (uint32_t)(all->page_bytes < FLIGHT_MAX ? all->page_bytes : FLIGHT_MAX);
+    all->window.flight += sent->expected;
     all->flight++;
     atomic_fetch_add(&w->node->pulls, 1);
     lead->asked = w->now;
@@ -127,6 +131,8 @@ reply_count(struct worker *w, struct page_lanes *all, const struct lane *a)
         all->lead->next = by_rate;
     }
     metric_add(&w->metrics, M_PULLED_BYTES, (int64_t)a->pull.bytes);
+    flow_window_end(&all->window, (struct flow_window_charge){ a->expected, FLOW_WINDOW_REPAIR },
+                    w->now - a->pull.asked);
     all->flight--;
     atomic_fetch_sub(&w->node->pulls, 1);
 }

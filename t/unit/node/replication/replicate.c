@@ -577,7 +577,7 @@ Test(replicate, writes_wait_for_a_slow_replica_but_not_for_a_silent_one)
     cr_expect(lt(sz, sent, 1000), "a long one does");
     cr_expect(zero(u8, l->gap), "no write is missed");
 
-    mesh_wait(&m, 2 * LINK_SILENCE);
+    mesh_wait(&m, LINK_STALL);
     cr_expect(eq(sz, d.got.len, sent * strlen("STORED\r\n")));
     for (int i = 0; i < 3000 && !l->gap; i++) {
         (void)drive_turn(&d, set.ptr, set.len, DRIVE_ALL, DRIVE_ALL);
@@ -593,7 +593,7 @@ Test(replicate, writes_wait_for_a_slow_replica_but_not_for_a_silent_one)
 static bool
 write_proceeds(const char *key)
 {
-    struct peers *p = m.node[0].worker->peers;
+    int64_t waits = drive_metric(&m.node[0], M_OVERLOAD_WAITS);
     struct drive d;
     char set[100];
     bool proceeds;
@@ -601,7 +601,7 @@ write_proceeds(const char *key)
     mesh_client(&m, 0, &d);
     snprintf(set, sizeof set, "set %s 0 0 1\r\nx\r\n", key);
     (void)drive_turn(&d, set, strlen(set), DRIVE_ALL, DRIVE_ALL);
-    proceeds = !worker_first_blocked(p->worker, BLOCKED_VIEW);
+    proceeds = drive_metric(&m.node[0], M_OVERLOAD_WAITS) == waits;
     drive_fini(&d);
     return proceeds;
 }
@@ -618,16 +618,12 @@ begin_with_lag(const char *level)
     mesh_key(&m, 0, "k", 0, key);
     cr_assert(buf_printf(&set, "set %s 0 0 2000\r\n%2000d\r\n", key, 1));
     m.held[0][1] = true;
-    for (int i = 0; i < 1000 && !link_is_slow(m.wire[0][1].link); i++) {
+    for (int i = 0; i < 1000 && write_proceeds(key); i++) {
         mesh_client(&m, 0, &d);
         mesh_say(&m, &d, set.ptr, set.len, DRIVE_ALL);
         drive_fini(&d);
     }
-    cr_assert(link_is_slow(m.wire[0][1].link));
-    buffer_budget_add(&m.node[0].node->buffers, BUFFER_LINKS,
-                      (int64_t)settings_buffer_total(&m.node[0].settings) * 3 / 8);
     mesh_wait(&m, 2 * LINK_SILENCE);
-    m.wire[0][1].link->heard = m.node[0].worker->now;
     buf_free(&set);
 }
 
@@ -639,10 +635,10 @@ Test(replicate, a_replica_that_lags_delays_only_the_writes_that_need_it)
         bool        proceeds;
         const char *reason;
     } rows[] = {
-        { "write_level=one", 0, true, "level one needs no replica" },
-        { "write_level=one", 1, true, "other writes keep the link full, so a wait would not end" },
+        { "write_level=one", 0, false, "the replica would otherwise miss writes" },
+        { "write_level=one", 1, true, "copies take no room from forwarded commands" },
         { "write_level=all", 0, false, "the replica is needed" },
-        { "write_level=all", 1, false, "it is the primary" },
+        { "write_level=all", 1, true, "nor do awaited copies" },
         { "write_level=all", 2, true, "the link to the key's primary has room" },
     };
     char key[64];

@@ -48,8 +48,8 @@ store(const char *key, size_t len)
 
     memset(say + n, 'v', len);
     memcpy(say + (size_t)n + len, "\r\n", 2);
-    drive_init(&client, &m.node[0], SESSION_AUTO);
-    drive_say(&client, say, (size_t)n + len + 2, DRIVE_ALL);
+    mesh_client(&m, 0, &client);
+    mesh_say(&m, &client, say, (size_t)n + len + 2, DRIVE_ALL);
     cr_assert(eq(sz, client.got.len, 8), "STORED");
     drive_fini(&client);
     free(say);

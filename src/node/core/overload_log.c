@@ -1,0 +1,57 @@
+#include "node/core/overload_log.h"
+#include "base/hash.h"
+#include "node/core/conn_table.h"
+
+#include <stdio.h>
+
+#define PUBLISH_EVERY (200 * USEC_PER_MSEC)
+
+static uint64_t
+client_hash(const struct conn_row *row)
+{
+    return row->user[0] != '\0' ? hash_bytes(row->user, strlen(row->user))
+                                : hash_bytes(row->peer.addr.ip, sizeof row->peer.addr.ip);
+}
+
+static void
+client_print(const struct conn_row *row, struct overload_log_entry *e)
+{
+    char address[ADDR_TEXT_MAX] = "local";
+
+    if (row->peer.kind != CONN_UNIX) {
+        addr_print_ip(&row->peer.addr, address);
+    }
+    snprintf(e->client, sizeof e->client, "%s", row->user[0] != '\0' ? row->user : address);
+}
+
+void
+overload_log_add(const struct client *client, uint32_t bytes, node_id node, bool is_replica,
+                 bool is_refused)
+{
+    static const struct conn_row unknown = { .user = "unknown" };
+    const struct conn_row *row = client->row != NULL ? client->row : &unknown;
+    struct worker *w = client->worker;
+    struct overload_log_vote *v = &w->overload;
+    struct overload_log *all = &w->node->overload;
+    uint64_t hash = client_hash(row);
+
+    v->lead += hash == v->client ? (int64_t)bytes : -(int64_t)bytes;
+    if (v->lead < 0) {
+        v->lead = -v->lead;
+        v->client = hash;
+        client_print(row, &v->entry);
+    }
+    v->entry.refused_at = is_refused ? w->now : v->entry.refused_at;
+    if (hash == v->client && w->now - v->entry.at >= PUBLISH_EVERY && spin_try(&all->lock)) {
+        v->entry.since = w->now - all->last.at < OVERLOAD_LOG_GAP ? all->last.since : w->now;
+        v->entry.at = w->now;
+        v->entry.node = node;
+        v->entry.is_replica = is_replica;
+        if (all->last.refused_at > v->entry.refused_at) {
+            v->entry.refused_at = all->last.refused_at;
+        }
+        all->last = v->entry;
+        spin_unlock(&all->lock);
+        v->lead /= 2; /* so that the next client takes over soon */
+    }
+}

@@ -1,0 +1,16 @@
+/*
+ * overload_log.h - remembers what is full and which client fills it, for the findings.
+ *
+ * Each worker finds the client with the most bytes by a majority vote (Boyer and Moore, 1991), and
+ * publishes it a few times a second. A client is its login or tenant, or else its address.
+ *
+ * The worker's thread, unless noted. Tested in t/scenarios/overload.py.
+ */
+#pragma once
+#include "node/core/client.h"
+
+#define OVERLOAD_LOG_GAP USEC_PER_SEC /* without an entry: the overload has ended */
+
+/* Notes a command of so many bytes that is late or refused because of that node. */
+void overload_log_add(const struct client *client, uint32_t bytes, node_id node, bool is_replica,
+                      bool is_refused);

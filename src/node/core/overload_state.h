@@ -1,0 +1,55 @@
+/*
+ * overload_state.h - defines the state behind fair_queue.h and overload_log.h.
+ */
+#pragma once
+#include "base/freelist.h"
+#include "base/spin.h"
+#include "node/core/flow_window.h"
+#include "types/cluster.h"
+
+#define FAIR_QUEUE_TENANTS 32u /* further ones share a struct fair_queue_patience */
+
+struct client;
+
+/* How long the clients of a tenant wait. */
+struct fair_queue_patience {
+    usec_t closed_at, until;
+    uint32_t closes, least_ms;  /* since a pause in the closes */
+    uint32_t admitted, refused; /* commands, since until was set */
+};
+
+/* One per worker. Zeroed: no client waits. */
+struct fair_queues {
+    struct flow_window *first; /* list of the windows with a queue */
+    struct {
+        const struct client *client; /* NULL: it is no client's turn */
+        const struct flow_window *window;
+        struct fair_group *group;
+    } turn;
+    struct freelist spare_groups;
+    usec_t stalled_at;         /* when a link last stood still, which is no overload */
+    struct flow_window worker; /* the time that tenants have had in this loop iteration */
+    uint32_t last_tenant;      /* that has run; 0: a connection without one */
+    usec_t shared_at;          /* when that last changed */
+    struct fair_queue_patience patience[FAIR_QUEUE_TENANTS];
+};
+
+struct overload_log_entry {
+    char client[64];
+    node_id node;    /* that is behind; 0: a replica of this node */
+    bool is_replica; /* it lags with copies, not with commands */
+    usec_t since, at, refused_at;
+};
+
+/* One per node. Any thread, with the lock. */
+struct overload_log {
+    struct spin lock;
+    struct overload_log_entry last;
+};
+
+/* One per worker. */
+struct overload_log_vote {
+    struct overload_log_entry entry;
+    uint64_t client; /* a hash */
+    int64_t lead;    /* bytes */
+};

@@ -1,0 +1,84 @@
+#include "node/forward/overload.h"
+#include "node/core/fair_queue.h"
+#include "node/core/overload_log.h"
+#include "node/peer/peers.h"
+#include "node/wal/wal_wait.h"
+
+static bool
+may_refuse(const struct command *c)
+{
+    return !wal_wait_is_write(c) || !(c->quiet || c->op == OP_DELETE || c->op == OP_META_DELETE);
+}
+
+static enum overload_verdict
+refuse(const struct client *client, const struct link *l, bool is_replica, uint32_t bytes)
+{
+    metric_add(&client->worker->metrics, M_OVERLOAD_REFUSED, 1);
+    overload_log_add(client, bytes, l != NULL ? l->node : 0, is_replica, true);
+    return OVERLOAD_REFUSE;
+}
+
+enum overload_verdict
+overload_admit(struct client *client, const struct command *c, uint16_t node)
+{
+    struct worker *w = client->worker;
+    struct link *l = peers_at(w->peers, node);
+
+    if (client->is_gone && may_refuse(c)) {
+        return OVERLOAD_SKIP;
+    }
+    if (node == ROUTE_HERE ? !wal_wait_is_write(c) : l == NULL) {
+        return OVERLOAD_RUN;
+    }
+    struct flow_window_charge charge = client_charge(client, c);
+    struct flow_window *f = l != NULL ? &l->window[charge.kind] : &w->peers->own[charge.kind];
+    /* The buffers may be full before any window is. */
+    bool is_short = l != NULL && w->buffers.links != BUFFER_AMPLE && link_is_slow(l);
+
+    if (__builtin_expect(is_short, 0)) {
+        flow_window_shrink(f);
+    }
+    if (fair_queue_admit(client, f, charge.bytes)) {
+        if (client->behind_since != 0 && l != NULL && fair_queue_is_late(client, f)) {
+            overload_log_add(client, charge.bytes, l->node, false, false);
+        }
+        client->is_overdue = false;
+        return OVERLOAD_RUN;
+    }
+    if (may_refuse(c) && fair_queue_refuses(client)) {
+        return refuse(client, l, l == NULL, charge.bytes);
+    }
+    if (!fair_queue_wait(client, f, may_refuse(c))) {
+        return OVERLOAD_RUN;
+    }
+    metric_add(&w->metrics, M_OVERLOAD_WAITS, 1);
+    peers_look_soon(w->peers);
+    return OVERLOAD_WAIT;
+}
+
+/* Two nodes that wait for each other read nothing, so a wait ends when the link falls silent. */
+enum overload_verdict
+overload_admit_peer(struct client *peer, const struct command *c)
+{
+    struct worker *w = peer->worker;
+    uint16_t node[VIEW_REPLICAS_MAX];
+    bool is_write = route_has_key(c) && op_has(c->op, CMD_WRITE) && !op_has(c->op, CMD_READ);
+    unsigned count = is_write ? view_replicas(w->view, c->key, c->hash, node) : 0;
+
+    for (unsigned i = 0; i < count; i++) {
+        const struct link *l = peers_at(w->peers, node[i]);
+
+        if (l == NULL || !link_is_crowded(l) || !link_sets_pace(l, &w->view->node[node[i]])) {
+            continue;
+        }
+        if (w->now - l->moved_at < LINK_SILENCE) {
+            blocked_begin(peer, BLOCKED_LINK);
+            peers_look_soon(w->peers);
+            return OVERLOAD_WAIT;
+        }
+        if (may_refuse(c) && w->now - w->fair.stalled_at >= FAIR_QUEUE_STALL_LASTS) {
+            return refuse(peer, l, true, c->value_len);
+        }
+    }
+    return OVERLOAD_RUN;
+}

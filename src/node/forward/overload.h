@@ -1,0 +1,31 @@
+/*
+ * overload.h - decides whether a command has room on its way, waits for its turn, or is refused.
+ *
+ * A client's command needs room in a window (flow_window.h): that of the link to its primary, or
+ * the worker's own, which counts the replies that wait for replicas. A primary also holds the reply
+ * to a write at level one while the copies for a replica fill their window (replica_wait.h). So
+ * pressure reaches the client that causes it, through any number of gateways.
+ *
+ * A refused command is not executed. A delete, and a write without a reply, are never
+ * refused: the client would leave an outdated value behind.
+ *
+ * All calls: the worker's thread, with a view. Tested in t/unit/node/forward/overload.c and
+ * t/sim/overload.c.
+ */
+#pragma once
+#include "node/core/client.h"
+#include "node/core/route.h"
+
+enum overload_verdict {
+    OVERLOAD_RUN,
+    OVERLOAD_WAIT,   /* the connection is now blocked */
+    OVERLOAD_REFUSE, /* with RPL_OVERLOADED */
+    OVERLOAD_SKIP,   /* without a reply, because the client is gone */
+};
+
+/* Call last before a client's command with a key runs here, or is forwarded to that node. */
+enum overload_verdict overload_admit(struct client *client, const struct command *c, uint16_t node);
+
+/* The same for another node's command. It waits only while its copy would overflow the queue of a
+ * replica, because the windows of many senders add up, and releases up to 0.4.0 have none. */
+enum overload_verdict overload_admit_peer(struct client *peer, const struct command *c);

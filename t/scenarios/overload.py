@@ -1,0 +1,103 @@
+#!/usr/bin/python3
+"""Overloads nodes with slow networks, through a gateway. Needs root, ip, nft and tc."""
+
+import contextlib
+import os
+import re
+import shutil
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import certs  # noqa: E402
+import overloading  # noqa: E402
+import tap  # noqa: E402
+from cluster import Cluster, poll  # noqa: E402
+from network import Network  # noqa: E402
+from server import Conn, program_exists  # noqa: E402
+
+STORED = b"STORED\r\n"
+SLOW = "root tbf rate 40mbit burst 96kb latency 10ms"
+
+
+@contextlib.contextmanager
+def slow_cluster(*options):
+    """Yields three nodes, and a gateway with these options."""
+    with contextlib.closing(Network(3)) as net, \
+            Cluster(3, "-t", "1", hosts=net.hosts, under=[net.under(i) for i in range(3)],
+                    node_id="n%d", replicas=3, write_levels="sess:=all,lock:=quorum",
+                    peer_timeout="3s") as c, \
+            c.gateway("-t", "1", *options, host="10.77.0.100") as gateway:
+        c.serves()
+        for i in range(3):
+            net.shell(f"tc qdisc add dev port{i} {SLOW}")
+            net.inside(i, f"tc qdisc add dev wire{i} {SLOW}")
+        yield c, gateway
+
+
+def findings(server):
+    with server.conn() as conn:
+        return conn.ask(b"stats findings\r\n", b"END\r\n").decode()
+
+
+def bulk_writer_is_slowed_and_fails_no_lock():
+    with slow_cluster() as (c, gateway), gateway.conn() as conn:
+        poll(lambda: conn.set(b"lock:first", b"x") == STORED)
+        pulled = c.total("copied_records")
+        with overloading.writers(gateway, 1) as pages:
+            poll(lambda: c.total("served") > 1000)
+            replies = {conn.set(b"%s%d" % (prefix, n), b"x")
+                       for n in range(50) for prefix in (b"sess:", b"lock:")}
+            tap.is_(replies, {STORED}, "all sessions and locks are stored")
+            tap.ok(poll(lambda: "throttled" in findings(gateway)), "the gateway reports it")
+            said = findings(gateway)
+            tap.ok(re.search(r"commands for n\d is full; 10\.77\.0\.100 sends most", said),
+                   "with the node and the client", said)
+        tap.is_(pages, {STORED}, "the writer gets no error")
+        c.agree()
+        tap.is_(c.total("copied_records"), pulled, "no node compares its replicas")
+
+
+def clients_that_give_up_are_refused_until_they_stop():
+    with slow_cluster() as (_, gateway), gateway.conn() as conn:
+        with overloading.writers(gateway, 8, timeout=1) as pages:
+            tap.ok(poll(lambda: overloading.OVERLOADED in pages), "writes fail at once")
+            tap.ok("overloaded" in findings(gateway), "the gateway reports it")
+            tap.is_(conn.set(b"sess:1", b"x"), STORED, "a session is stored")
+        tap.ok(poll(lambda: "overloaded" not in findings(gateway)), "the finding ends")
+        conn.send(overloading.sets(200))
+        tap.is_({conn.line() for _ in range(200)}, {STORED}, "a pipeline is no longer refused")
+
+
+def deletes_outlast_their_connection():
+    ca = certs.Authority()
+    cert, key = ca.issue("gateway")[:2]
+    for name, options in (("plain", ()), ("TLS", ("-Z", f"-ossl_chain_cert={cert},ssl_key={key}"))):
+        with slow_cluster(*options) as (c, gateway), c.conn() as direct:
+            def connect(name=name, gateway=gateway):
+                sock = gateway.socket()
+                return Conn(certs.context().wrap_socket(sock) if name == "TLS" else sock)
+
+            keys = [b"old:%d" % n for n in range(600)]
+            with connect() as conn:
+                poll(lambda conn=conn: conn.set(b"k", b"v") == STORED)
+                conn.send(b"".join(b"set %s 0 0 1\r\nx\r\n" % key for key in keys))
+                tap.is_({conn.line() for _ in keys}, {STORED}, name + ": the keys are stored")
+                for node in range(3):
+                    c.pause(node)
+                conn.send(b"".join(b"delete %s\r\n" % key for key in keys * 4) +
+                          b"set last 0 0 1 noreply\r\ny\r\n")
+            for node in range(3):
+                c.resume(node)
+            tap.ok(poll(lambda direct=direct: direct.get(b"last")), name + ": the last write runs")
+            tap.ok(poll(lambda direct=direct, keys=keys: not any(map(direct.get, keys))),
+                   name + ": and all deletes")
+
+
+if __name__ == "__main__":
+    program_exists()
+    if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "nft", "tc"))):
+        tap.skip_all("needs root, ip, nft and tc")
+    tap.run([bulk_writer_is_slowed_and_fails_no_lock,
+             clients_that_give_up_are_refused_until_they_stop, deletes_outlast_their_connection])

@@ -1,0 +1,294 @@
+/*
+ * overload.c - tests which clients wait, go first or are refused while a node is behind.
+ */
+#include "mesh.h"
+#include "node/core/tenant.h"
+#include "node/session/session_impl.h"
+#include <criterion/criterion.h>
+#include <criterion/new/assert.h>
+#include <stdio.h>
+
+#define OVERLOADED "SERVER_ERROR the cache is overloaded; not executed\r\n"
+#define VALUE      4000
+#define CROWD      40u
+
+static struct mesh mesh;
+static struct drive bulk, other, crowd[CROWD]; /* clients of node 0 */
+static char local[64], remote[64], second[64], session[64];
+
+static void
+begin(const char *replicas)
+{
+    mesh.replicas = 0;
+    mesh_init(&mesh, 2, (const char *const[]){ replicas, "write_levels=sess:=all", NULL });
+    mesh.replicas = strcmp(replicas, "replicas=2") == 0 ? 2 : 1;
+    mesh_settle(&mesh);
+    mesh_key(&mesh, 0, "k", 0, local);
+    mesh_key(&mesh, 1, "k", 0, remote);
+    mesh_key(&mesh, 1, "k", 1, second);
+    mesh_key(&mesh, 1, "sess:", 0, session);
+    mesh_client(&mesh, 0, &bulk);
+    mesh_client(&mesh, 0, &other);
+    for (unsigned i = 0; i < CROWD; i++) {
+        mesh_client(&mesh, 0, &crowd[i]);
+    }
+    mesh_pump(&mesh);
+    for (unsigned i = 0; i < 4; i++) { /* until the ring is no longer new */
+        mesh_wait(&mesh, USEC_PER_SEC / 2);
+    }
+}
+
+static void
+teardown(void)
+{
+    drive_fini(&bulk);
+    drive_fini(&other);
+    for (unsigned i = 0; i < CROWD; i++) {
+        drive_fini(&crowd[i]);
+    }
+    mesh_fini(&mesh);
+}
+
+TestSuite(overload, .fini = teardown);
+
+#define SAY(d, ...)                                                                                \
+    do {                                                                                           \
+        static char text[60000];                                                                   \
+        size_t len = (size_t)snprintf(text, sizeof text, __VA_ARGS__);                             \
+        cr_assert(eq(sz, drive_turn(d, text, len, DRIVE_ALL, DRIVE_ALL), len));                    \
+    } while (0)
+
+static bool
+waits(const struct drive *d)
+{
+    return d->session->client_state.blocked != BLOCKED_NONE;
+}
+
+/* Shows the node that the client's replies are short, so that it forwards many at once. */
+static void
+warm_up(struct drive *d, const char *key)
+{
+    for (unsigned i = 0; i < 40; i++) {
+        SAY(d, "delete %s\r\n", key);
+        mesh_pump(&mesh);
+    }
+    d->got.len = 0;
+}
+
+/* Holds back what node 0 sends, and writes until the client has to wait. Returns the sets. */
+static size_t
+fill(struct drive *d, const char *key)
+{
+    size_t count = 0;
+
+    warm_up(d, key);
+    mesh.deaf[0][1] = true;
+    for (; count < 1000 && !waits(d); count++) {
+        SAY(d, "set %s 0 0 %d\r\n%*d\r\n", key, VALUE, VALUE, 1);
+    }
+    cr_assert(waits(d), "the client is never slowed down");
+    return count;
+}
+
+static void
+release(void)
+{
+    mesh.deaf[0][1] = false;
+    mesh_pump(&mesh);
+}
+
+static bool
+has_got(struct drive *d, const char *text)
+{
+    bool is_equal = slice_is(slice_of(d->got.ptr, d->got.len), text);
+
+    d->got.len = 0;
+    return is_equal;
+}
+
+/* Lets so many clients wait for 200 ms, and then give up. */
+static void
+give_up(unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        SAY(&crowd[i], "get %s\r\nset %s 0 0 1\r\nx\r\n", second, remote);
+    }
+    mesh_wait(&mesh, 200 * USEC_PER_MSEC);
+    for (unsigned i = 0; i < count; i++) {
+        (void)session_survives_reset(crowd[i].session);
+    }
+}
+
+Test(overload, writer_waits_for_its_primary_and_holds_up_no_get_or_session)
+{
+    begin("replicas=1");
+    size_t count = fill(&bulk, remote);
+
+    cr_expect(lt(sz, mesh.wire[0][1].link->out.unsent, FLOW_WINDOW_USUAL + 2 * VALUE));
+    SAY(&other, "get %s\r\nset %s 0 0 1\r\nx\r\n", second, session);
+    cr_expect(not(waits(&other)));
+    release();
+    cr_expect(has_got(&other, "END\r\nSTORED\r\n"));
+    cr_expect(eq(sz, bulk.got.len, count * strlen("STORED\r\n")));
+}
+
+Test(overload, writer_at_level_one_waits_for_a_replica_until_that_stands_still)
+{
+    begin("replicas=2");
+    size_t count = fill(&bulk, local);
+
+    cr_expect(lt(sz, mesh.wire[0][1].link->out.unsent, 3 * FLOW_WINDOW_USUAL));
+    mesh_wait(&mesh, LINK_STALL - LINK_SILENCE);
+    cr_expect(waits(&bulk));
+    mesh_wait(&mesh, 2 * LINK_SILENCE);
+    cr_expect(eq(sz, bulk.got.len, count * strlen("STORED\r\n")));
+    cr_expect(zero(u8, mesh.wire[0][1].link->gap));
+}
+
+Test(overload, commands_are_refused_only_after_several_clients_have_given_up)
+{
+    begin("replicas=1");
+    (void)fill(&bulk, remote);
+    SAY(&other, "set %s 0 0 1\r\nx\r\n", second);
+    give_up(2);
+    mesh_wait(&mesh, 20 * USEC_PER_MSEC);
+    cr_expect(waits(&other));
+    SAY(&crowd[2], "get %s\r\nset %s 0 0 1\r\nx\r\n", second, remote);
+    (void)session_survives_reset(crowd[2].session);
+    mesh_wait(&mesh, 20 * USEC_PER_MSEC);
+    cr_expect(has_got(&other, OVERLOADED));
+    release();
+    SAY(&other, "get %s\r\n", second);
+    mesh_pump(&mesh);
+    cr_expect(has_got(&other, "END\r\n"), "a refused write is not executed");
+}
+
+Test(overload, clients_that_give_up_during_a_pause_cause_no_refusal)
+{
+    begin("replicas=1");
+    (void)fill(&bulk, remote);
+    SAY(&other, "set %s 0 0 1\r\nx\r\n", second);
+    mesh_wait(&mesh, 300 * USEC_PER_MSEC);
+    give_up(5);
+    mesh_wait(&mesh, 20 * USEC_PER_MSEC);
+    release();
+    cr_expect(has_got(&other, "STORED\r\n"));
+}
+
+Test(overload, deletes_and_quiet_writes_are_never_refused_and_keep_their_order)
+{
+    begin("replicas=1");
+    SAY(&other, "set %s 0 0 1\r\n0\r\n", second);
+    mesh_pump(&mesh);
+    (void)fill(&bulk, remote);
+    SAY(&other,
+        "get %s\r\nset %s 0 0 1\r\n1\r\ndelete %s\r\nadd %s 0 0 1 noreply\r\n2\r\n"
+        "append %s 0 0 1 noreply\r\n3\r\n",
+        second, second, second, second, second);
+    give_up(3);
+    cr_expect(session_survives_reset(other.session));
+    mesh_wait(&mesh, 20 * USEC_PER_MSEC);
+    cr_expect(waits(&other));
+    release();
+    SAY(&crowd[9], "mg %s v\r\n", second);
+    mesh_pump(&mesh);
+    cr_expect(has_got(&crowd[9], "VA 2\r\n23\r\n"));
+}
+
+Test(overload, wait_for_a_silent_primary_ends_after_peer_timeout)
+{
+    begin("replicas=1");
+    (void)fill(&bulk, remote);
+    SAY(&other, "set %s 0 0 1\r\nx\r\n", second);
+    for (unsigned i = 0; i < 11; i++) {
+        cr_expect(waits(&other) || i > 9);
+        mesh_wait(&mesh, 100 * USEC_PER_MSEC);
+    }
+    cr_expect(not(waits(&other)));
+}
+
+static void
+tenant_set(struct drive *d, const char *name)
+{
+    d->session->client_state.tenant =
+        tenant_new(mesh.node[0].node, slice_of(name, strlen(name)), SLICE(""));
+}
+
+/* Returns how many clients of the crowd get a turn before the other one. */
+static unsigned
+turns_before_other(void)
+{
+    unsigned count = 0;
+
+    for (struct session *s; (s = session_next_woken(mesh.node[0].worker)) != other.session;) {
+        if (s == NULL) { /* the window is full again */
+            mesh.node[0].worker->fair.worker.flight = 0;
+            mesh.wire[0][1].link->window[FLOW_WINDOW_WRITE].growth += 2 * VALUE;
+        } else {
+            (void)drive_turn(session_driver(s), "", 0, DRIVE_ALL, DRIVE_ALL);
+            count++;
+        }
+    }
+    (void)drive_turn(&other, "", 0, DRIVE_ALL, DRIVE_ALL);
+    return count;
+}
+
+Test(overload, tenant_with_one_connection_does_not_wait_for_all_those_of_another_at_a_link)
+{
+    begin("replicas=1");
+    (void)fill(&bulk, remote);
+    tenant_set(&other, "small");
+    for (unsigned i = 0; i < CROWD; i++) {
+        SAY(&crowd[i], "set %s 0 0 %d\r\n%*d\r\n", remote, VALUE, VALUE, 1);
+    }
+    SAY(&other, "set %s 0 0 1\r\nx\r\n", second);
+    cr_assert(waits(&other));
+    cr_expect(lt(uint, turns_before_other(), 6));
+}
+
+static nsec_t
+slow_clock(void)
+{
+    static nsec_t now;
+
+    return now += 100 * NSEC_PER_USEC;
+}
+
+Test(overload, tenants_take_turns_at_a_worker)
+{
+    begin("replicas=1");
+    mesh.node[0].worker->time_slice.clock = slow_clock;
+    tenant_set(&other, "small");
+    SAY(&other, "get %s\r\n", local);
+    for (unsigned i = 0; i < CROWD; i++) {
+        tenant_set(&crowd[i], "large");
+        SAY(&crowd[i], "get %s\r\n", local);
+    }
+    cr_assert(waits(&crowd[CROWD - 1]));
+    SAY(&other, "get %s\r\n", local);
+    cr_expect(lt(uint, turns_before_other(), 6));
+    cr_expect(has_got(&other, "END\r\nEND\r\n"));
+}
+
+/* The sender stands for many, or for one of a release without windows. */
+Test(overload, primary_stops_reading_from_a_peer_before_a_replica_misses_a_write)
+{
+    struct drive far;
+
+    begin("replicas=2");
+    mesh_client(&mesh, 1, &far);
+    warm_up(&far, local);
+    mesh.deaf[0][1] = true;
+    for (unsigned i = 0; i < 240; i++) {
+        mesh.wire[1][0].link->window[FLOW_WINDOW_WRITE].growth = 1 << 30;
+        SAY(&far, "set %s 0 0 40000\r\n%40000d\r\n", local, 1);
+        mesh_pump(&mesh);
+    }
+    cr_expect(zero(u8, mesh.wire[0][1].link->gap));
+    release();
+    for (unsigned i = 0; i < 10; i++) {
+        mesh_wait(&mesh, 10 * USEC_PER_MSEC);
+    }
+    cr_expect(eq(sz, far.got.len, 240 * strlen("STORED\r\n")));
+    drive_fini(&far);
+}
