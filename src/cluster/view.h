@@ -158,6 +158,7 @@ struct view {
     const struct view *saved;      /* the ring of its last run, with the runs of that time; may be
                                       NULL. Membership owns it */
     bool              has_handed_over; /* in that run, and has yet to judge its records */
+    bool              has_drained; /* likewise, and left the ring; until it is in sync again */
     bool              has_missed;  /* the same, or from before a report of missed updates */
     bool              is_foreign;  /* its unverified records are those of another cluster */
     bool              will_return; /* it steps down, and keeps its records for its return */

@@ -123,7 +123,9 @@ payload_give(const struct recovery_scan *r, enum file_kind kind, struct slice pa
             continue;
         }
         if (e->is_note) {
-            key_give(r, e->hash, e->version, 0);
+            if (!e->removal.is_learned) {
+                key_give(r, e->hash, e->version, 0);
+            }
             continue;
         }
         newest = record->version > newest ? record->version : newest;

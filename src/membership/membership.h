@@ -277,6 +277,9 @@ struct membership_progress {
 };
 void membership_report_progress(struct membership *c, const struct membership_progress *work,
                                 usec_t now, struct membership_out *out);
+/* True while the saved ring of the last run has to stay: this node joins, or that ring tells which
+ * of its records it has yet to drop. */
+bool membership_keeps_saved_ring(const struct membership *c);
 /* Appends the ring for the data directory. Save it before any worker uses a view with another
  * ring_digest, degraded_at, split_at or agreed ring. Returns false if out of memory. */
 MUST_CHECK bool membership_write_ring(struct membership *c, struct buf *out);

@@ -21,7 +21,6 @@
 #include "node/core/node.h"
 #include "proto/gossip_codec.h"
 #include "settings/write_level.h"
-#include "store/store_replication.h"
 #include <assert.h>
 
 #define OTHERS_WAIT  (30 * USEC_PER_SEC) /* for the others: machines do not start all at once */
@@ -54,16 +53,6 @@ saved_view_new(const struct membership *c)
         v->node[i].info.nonce = op->run;
     }
     return v;
-}
-
-/* True if its last run has passed all that it knew to other owners, and left the ring. */
-static bool
-self_has_drained(const struct membership *c)
-{
-    const struct view *v = c->restore.view;
-
-    return v && c->restore.has_handed_over &&
-           (v->self == VIEW_NO_NODE || !v->node[v->self].in_next);
 }
 
 /* Ignores malformed data. */
@@ -114,9 +103,6 @@ membership_restore_read(struct membership *c, usec_t until, struct slice saved_r
     }
     view_free(c->restore.view);
     c->restore.view = saved_view_new(c);
-    if (c->node && self_has_drained(c)) { /* its doubts would only delete the others' keys */
-        store_forget_removals(c->node->store);
-    }
     membership_former_keys_restore(c);
 }
 

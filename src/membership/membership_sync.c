@@ -203,6 +203,14 @@ state_open(struct membership *c, uint64_t run, struct buf *out)
     return gossip_codec_append_header(&h, out);
 }
 
+bool
+membership_keeps_saved_ring(const struct membership *c)
+{
+    return c->self.phase == PHASE_JOINING ||
+           (c->view->has_handed_over && !view_is_serving(c->view) &&
+            c->settings->disk.data_dir[0] != '\0');
+}
+
 /* Appends one of the numbers from MEMBERSHIP_CLEAN_STOP down, if the condition holds. Readers that
  * take these for times, as release 0.2.0 does, ignore them as too late. */
 static bool
@@ -253,11 +261,11 @@ membership_write_clean_stop(const struct membership *c, struct buf *out)
                       membership_anti_entropy_is_verified(c) &&
                       (c->self.phase == PHASE_UP || own->stamp >= began || c->votes.draft != 0);
 
-    return c->self.phase == PHASE_JOINING ||
+    return membership_keeps_saved_ring(c) ||
            (mark_add(true, MEMBERSHIP_CLEAN_STOP, UINT64_C(1) << 63 | c->stand_in.last_ring, out) &&
             mark_add(has_served && lag < began, MEMBERSHIP_HAD_ALL, (uint64_t)(began - lag), out) &&
             mark_add(delivered > 0, MEMBERSHIP_DELIVERED,
-                     (uint64_t)membership_clock_past(c, delivered), out));
+                     (uint64_t)membership_clock_wall(c, delivered), out));
 }
 
 bool

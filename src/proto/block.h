@@ -14,6 +14,7 @@
  *
  * In a snapshot, a note is a struct removal_note: the top bit of kind is is_learned, and the index
  * of a KEY holds its touches.  In the log, kind, scale and index are 0, except for a PREFIX.
+ * There is_learned marks a record that was handed off: recovery skips it, and notes no removal.
  * Release 0.2.0 ignores those three fields, and reads each note of a snapshot as a FLOOR.
  *
  * Format 2 adds blocks with compressed entries (disk/block_compress.h).  A file without them

@@ -140,7 +140,7 @@ uint64_t store_unverified_total(const struct store *s);
 /*
  * Makes the key's unverified record visible; it was current at version as_of.  Removes it instead
  * if another node has lost a newer one, or may have done so since; an as_of of UINT64_MAX leaves
- * no doubt, and one of 0 removes any value.  Returns true if a record became visible.
+ * no doubt.  Returns true if a record became visible.
  */
 bool store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t as_of);
 /* Makes the key's unverified value visible if it has that version.  Removes it instead if the store
@@ -334,8 +334,6 @@ uint64_t store_newest_removal(const struct store *s, unsigned part);
 void store_resume_removal(struct store *s, const struct removal_note *note, usec_t now);
 /* Takes a note of another node, unless its kind is PREFIX. */
 void store_learn_removal(struct store_ctx *c, const struct removal_note *note);
-/* Forgets all notes but the deleted prefixes. Any thread. */
-void store_forget_removals(struct store *s);
 /* Reports that all nodes were present at this version. The store then stops distinguishing keys
  * in removals of clearly lower versions. Any thread. */
 void store_none_away_at(struct store *s, uint64_t version);
@@ -402,6 +400,7 @@ struct store_prefix_tally store_await_prefix(struct store *s, const struct remov
 struct store_evicted {
     uint64_t hash; /* of its key */
     uint64_t version;
+    bool is_handed_off; /* by store_drop_unverified(), which leaves no note on the removal */
 };
 
 /*

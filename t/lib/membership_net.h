@@ -407,7 +407,7 @@ stop(int i)
     struct one *n = &world.node[i];
 
     if (n->control && (n->has_disk || n->has_memfile) &&
-        membership_phase(n->control) != PHASE_JOINING) {
+        !membership_keeps_saved_ring(n->control)) {
         n->facts.len = 0;
         cr_assert(membership_write_ring(n->control, &n->facts));
         if (membership_has_left(n->control)) {

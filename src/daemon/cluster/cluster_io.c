@@ -102,8 +102,7 @@ ring_report(struct cluster_io *g, const struct view *v)
                       (uint64_t)v->quorum.complete_until + v->is_foreign +
                       2 * (uint64_t)view_owes_repair(v) + hash_bytes(members.ptr, members.len);
 
-    /* A joining node keeps the ring entries of its last run. */
-    if (ok && membership_phase(g->membership) != PHASE_JOINING && v->ring_ops > 0 &&
+    if (ok && !membership_keeps_saved_ring(g->membership) && v->ring_ops > 0 &&
         digest != g->ring_reported && membership_write_ring(g->membership, &saved_ring) &&
         buf_add(&saved_ring, members.ptr, members.len)) {
         g->ring_reported = digest;

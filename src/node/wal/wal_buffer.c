@@ -280,7 +280,11 @@ wal_buffer_put_evicted(struct wal_buffer *j, unsigned queue, struct store_ctx *c
     struct store_evicted gone;
 
     while (queue_room(j, &j->queue[queue]) >= RESERVE && store_next_evicted(ctx, &gone)) {
-        wal_buffer_put_note(j, queue, gone.hash, gone.version);
+        struct removal_note note = { .is_learned = gone.is_handed_off,
+                                     .hash = gone.hash,
+                                     .version = gone.version };
+
+        wal_buffer_put_removal(j, queue, &note);
     }
 }
 

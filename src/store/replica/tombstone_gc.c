@@ -230,12 +230,6 @@ store_learn_removal(struct store_ctx *c, const struct removal_note *note)
 }
 
 void
-store_forget_removals(struct store *s)
-{
-    removals_clear(&s->removals);
-}
-
-void
 store_none_away_at(struct store *s, uint64_t version)
 {
     usec_t transit = transit_time(s);

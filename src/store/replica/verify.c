@@ -169,7 +169,7 @@ store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t as_o
     bool ret = txn_is_unverified(&t);
     if (ret && meta_is_deletion(item_meta(t.raw))) {
         verify_set_marks(c, t.raw, ITEM_TOMBSTONE);
-    } else if (ret && (as_of == 0 || txn_may_be_outdated(&t, as_of))) {
+    } else if (ret && txn_may_be_outdated(&t, as_of)) {
         store_forget(&t);
         ret = false;
     } else if (ret) {
@@ -204,7 +204,12 @@ store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint
 
     store_lock_fields(c, key, hash, &t);
     if (txn_is_unverified(&t) && item_load_version(t.raw) <= version) {
+        uint32_t logged = c->gone.count;
+
         store_forget(&t);
+        if (c->gone.count > logged) {
+            c->gone.gone[logged].is_handed_off = true;
+        }
     }
     store_unlock(&t);
 }

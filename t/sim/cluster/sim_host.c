@@ -495,8 +495,7 @@ host_obey(struct host *h, const struct membership_out *out)
             conn_call(h, main, CONN_PROBE, site)->id = out->tcp[i].id;
         }
     }
-    /* A joining node has no ring entries yet, and keeps those of its last run. */
-    if (out->view && out->view->ring_ops > 0 && membership_phase(h->control) != PHASE_JOINING) {
+    if (out->view && out->view->ring_ops > 0 && !membership_keeps_saved_ring(h->control)) {
         h->disk.facts.len = 0;
         sim_need(!h->has_disk || membership_write_ring(h->control, &h->disk.facts));
         host_flash_note_ring(h);

@@ -24,6 +24,16 @@ precedes(const struct call *earlier, const struct call *c)
     return earlier->ended <= c->began + (earlier->door == c->door ? c->lag : 0);
 }
 
+/* True if the only other replica was demoted, and the primary died before it had sent the write. */
+static bool
+may_be_unsent(const struct judge *j, const struct call *write)
+{
+    const struct episode *e = episode_find(j, ends_a_process, write->began, write->ended + STALL);
+
+    return e != NULL && e->kind == FAILURE_DEMOTED && e->replicas == 2 &&
+           e->began >= write->began && ledger_level(write->key) == LEVEL_ALL;
+}
+
 /* True if a reply has to show the effect of an earlier call. */
 static bool
 must_show(const struct judge *j, const struct call *earlier, const struct call *c)
@@ -32,7 +42,7 @@ must_show(const struct judge *j, const struct call *earlier, const struct call *
     const struct episode *split = episode_of(j, scenario_splits, c), *end;
     const struct episode *early = episode_of(j, starts_early, c);
 
-    if (earlier->outcome != OUTCOME_OK || !precedes(earlier, c)) {
+    if (earlier->outcome != OUTCOME_OK || !precedes(earlier, c) || may_be_unsent(j, earlier)) {
         return false;
     }
     if (level == LEVEL_QUORUM) {
@@ -172,7 +182,8 @@ bumps_judge(const struct judge *j, const struct call *write, const struct call *
 
     for (const struct call *b = c; b != NULL; b = call_before(j, b)) {
         if (b->verb == VERB_BUMP) {
-            least += b > write && b->outcome == OUTCOME_OK && precedes(b, c) && !is_one_sided(j, b);
+            least += b > write && b->outcome == OUTCOME_OK && precedes(b, c) &&
+                     !is_one_sided(j, b) && !may_be_unsent(j, b);
             most += b > write ? may_have_run(b) : ledger_is_open(b);
         }
     }

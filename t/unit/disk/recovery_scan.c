@@ -565,3 +565,47 @@ Test(recovery_scan, failed_reads_are_retried_or_reported)
     recovery_check_read(&got, &disk.vfs, NODE, NOW, false);
     cr_expect(eq(int, (int)got.error, ERR_IO));
 }
+
+static void
+removed_count(void *arg, const struct removal_note *note)
+{
+    *(unsigned *)arg += note->kind == REMOVAL_NOTE_KEY;
+}
+
+static void
+given_count(void *arg, const struct record *r)
+{
+    (void)r;
+    ++*(unsigned *)arg;
+}
+
+/* Its owners have that very record, so a doubt about it would delete their key. */
+Test(recovery_scan, record_that_was_handed_off_leaves_no_note)
+{
+    for (unsigned is_handed_off = 0; is_handed_off < 2; is_handed_off++) {
+        struct removal_note note = { .is_learned = is_handed_off,
+                                     .hash = hash_bytes("1", 1),
+                                     .version = 5 };
+        struct datafile f = datafile_begin(FILE_LOG, NODE, 1);
+        unsigned removed = 0, given = 0;
+        struct err_detail d = { "" };
+        struct recovery_scan *scan;
+        struct datadir dir;
+        err_t error;
+        struct recovery_scan_config from = {
+            .dir = &dir, .now = NOW, .removed = removed_count, .arg = &removed
+        };
+
+        cr_assert(zero(int, (int)datadir_open(&disk.vfs, NODE, "one", &dir, &d)), "%s", d.text);
+        write_deed(&f, &(struct key_write){ .key = 1, .version = 5 });
+        entry_write_removal(&note, datafile_room(&f, BLOCK_NOTE));
+        datafile_end_block(&f, BLOCK_ENTRIES, 0);
+        put(&f);
+        cr_assert(zero(int, (int)recovery_scan_open(&from, &scan, &d)), "%s", d.text);
+        while (recovery_scan_step(scan, given_count, &given, &error, &d)) {
+        }
+        cr_expect(zero(uint, given));
+        cr_expect(eq(uint, removed, !is_handed_off));
+        recovery_scan_free(scan);
+    }
+}

@@ -326,10 +326,13 @@ Test(membership_stopped, node_knows_its_successors_until_it_has_compared_its_rec
         cluster_with_disks(3, "2", drains ? "quorum" : "all", false);
         stop_in_turn(0, 1, 0);
         cr_expect(eq(uint, successors_count(), 2), "drains: %d", drains);
+        cr_expect(eq(int, world.node[0].view->has_drained, drains));
+        stop(0);
+        cr_expect(eq(uint, successors_count(), 2), "after a crash in its resync, too: %d", drains);
         world.node[0].copies_late = false;
         pass(5 * SEC);
         agree(3, 3);
-        cr_expect(not(world.node[0].view->has_handed_over));
+        cr_expect(not(world.node[0].view->has_handed_over || world.node[0].view->has_drained));
         teardown();
         setup();
     }
@@ -340,15 +343,17 @@ Test(membership_stopped, node_counts_on_no_successor_that_stops_too)
     struct membership_out out;
 
     cluster_with_disks(4, "2", "all", true);
-    for (int i = 0; i < 2; i++) {
-        membership_leave(world.node[i].control, false, world.now, &out);
-        obey(i, &out);
+    membership_leave(world.node[0].control, false, world.now, &out);
+    obey(0, &out);
+    while (serving(0)) {
+        pass(MSEC);
     }
-    while (!membership_has_left(world.node[0].control)) {
-        pass(10 * MSEC);
-    }
+    membership_leave(world.node[1].control, false, world.now, &out);
+    obey(1, &out);
+    pass(400 * MSEC);
+    cr_assert(serving(1));
     stop(0);
-    cr_expect(le(uint, successors_count(), 2));
+    cr_expect(zero(uint, successors_count()));
 }
 
 Test(membership_stopped, node_that_stops_during_its_resync_counts_on_no_successor)

@@ -331,6 +331,27 @@ Test(replay, evicted_then_deleted_key_stays_deleted)
     drive_node_fini(&n);
 }
 
+Test(replay, only_a_dropped_unverified_record_is_logged_as_handed_off)
+{
+    static const char set[] = "set k1 0 0 1\r\nv\r\n";
+    struct slice key = SLICE("k1");
+    struct store_evicted gone;
+    struct drive_node n;
+    struct drive d;
+
+    drive_node_init_log(&n, NULL, false);
+    drive_init(&d, &n, SESSION_AUTO);
+    drive_say(&d, set, sizeof set - 1, DRIVE_ALL);
+    cr_assert(store_drop_foreign(n.worker->ctx, key, store_hash(key), UINT64_MAX));
+    cr_expect(store_next_evicted(n.worker->ctx, &gone) && !gone.is_handed_off);
+    drive_say(&d, set, sizeof set - 1, DRIVE_ALL);
+    cr_assert(store_mark_unverified(n.worker->ctx, key, store_hash(key), UINT64_MAX));
+    store_drop_unverified(n.worker->ctx, key, store_hash(key), UINT64_MAX);
+    cr_expect(store_next_evicted(n.worker->ctx, &gone) && gone.is_handed_off);
+    drive_fini(&d);
+    drive_node_fini(&n);
+}
+
 /* Three nodes that tell each other what they do: each finds its own copies again. */
 Test(replay, log_restores_nodes_with_replicas, LONG_ONLY)
 {

@@ -21,14 +21,23 @@
 
 /* Without a primary to ask, a doubt would remove the only record of a quorum key. */
 static uint64_t
-revival_as_of(const struct worker *w, struct slice key, uint64_t hash)
+revival_as_of(const struct worker *w, struct slice key)
 {
     bool is_quorum = write_level_of_key(w->node->settings, key) == WRITE_LEVEL_QUORUM;
 
-    if (last_stop_outdates(w, key, hash)) {
-        return 0;
-    }
     return w->view->has_missed && !is_quorum ? last_stop_as_of(w, key) : UINT64_MAX;
+}
+
+static void
+value_give_up(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct worker *w = arg;
+
+    (void)class_id;
+    if (!r->tombstone) {
+        store_drop_unverified(w->ctx, r->key, store_hash(r->key), r->version);
+        metric_add(&w->metrics, M_OFFERS_OUTDATED, 1);
+    }
 }
 
 void
@@ -37,9 +46,14 @@ handoff_revive(struct worker *w, struct slice key, uint64_t hash)
     struct store_hit hit;
 
     /* The first lookup takes no lock, so hits do not pay for one. */
-    if (store_unverified(w->node->store) > 0 &&
-        store_get(w->ctx, key, hash, STORE_PEEK | STORE_NO_VALUE, &hit) != STORE_HIT &&
-        store_revive(w->ctx, key, hash, revival_as_of(w, key, hash))) {
+    if (store_unverified(w->node->store) == 0 ||
+        store_get(w->ctx, key, hash, STORE_PEEK | STORE_NO_VALUE, &hit) == STORE_HIT) {
+        return;
+    }
+    if (last_stop_outdates(w, key, hash)) {
+        store_show(w->ctx, hash, STORE_UNVERIFIED | STORE_NO_VALUES, value_give_up, w);
+    }
+    if (store_revive(w->ctx, key, hash, revival_as_of(w, key))) {
         replicate_relay_stored(w, hash);
     }
 }
@@ -334,10 +348,9 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
         return;
     }
     if (!r->tombstone && last_stop_outdates(w, r->key, hash)) {
-        /* The repair after the early walk may still need it, to replace an even older value. */
+        /* The repair after the early walk may still need it, to delete an even older value. */
         if (p->offers->stage != HANDOFF_EARLY) {
-            store_drop_unverified(w->ctx, r->key, hash, r->version);
-            metric_add(&w->metrics, M_OFFERS_OUTDATED, 1);
+            value_give_up(w, r, 0);
         }
         return;
     }

@@ -7,7 +7,7 @@
  * It also hands its keys to the other owners, its successors. These have all its records above
  * level one, and may replace or delete them. If they lose their files, no node knows of those
  * writes any more. A successor that has restarted or gone cannot prove that it has lost nothing.
- * So such a record counts only if its primary confirms it, and is never offered.
+ * So such a record counts only if its primary confirms it, and is not offered.
  *
  * All calls: a worker's thread, with a view. Tested in t/unit/node/replication/resync/handoff.c.
  */

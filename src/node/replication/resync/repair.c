@@ -109,7 +109,7 @@ static void
 newer_offer(void *arg, const struct store_record *r, uint8_t class_id)
 {
     struct listed *theirs = arg;
-    const struct settings *settings = theirs->primary->peers->worker->node->settings;
+    const struct worker *w = theirs->primary->peers->worker;
 
     (void)class_id;
     if (!slice_eq(r->key, theirs->key)) {
@@ -119,10 +119,14 @@ newer_offer(void *arg, const struct store_record *r, uint8_t class_id)
     /* A page of large values would overflow the link. The handoff replaces their tombstones. A
      * quorum key must not miss meanwhile, so its primary has to ask for the value. */
     bool is_large = r->pinned || r->place != 0;
+    bool is_outdated = !r->tombstone && last_stop_outdates(w, r->key, store_hash(r->key));
 
-    if (is_large && r->version > theirs->version + 1 &&
-        write_level_of_key(settings, r->key) != WRITE_LEVEL_QUORUM) {
+    if (r->version > theirs->version + 1 &&
+        (is_outdated ||
+         (is_large && write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_QUORUM))) {
         tombstone_offer(theirs);
+    } else if (is_outdated) {
+        return;
     } else if (r->version > theirs->version) {
         handoff_offer(theirs->primary, r, !is_large);
     } else if (r->version == theirs->version && r->touches > theirs->touches) {
@@ -184,7 +188,8 @@ owner_has_judged(const struct worker *w, struct slice key, uint64_t hash)
 static bool
 value_may_lag(const struct worker *w, const struct record *r, uint64_t hash)
 {
-    if (r->version > lag_until(w) || owner_has_judged(w, r->key, hash)) {
+    /* In a drain, the new owners have got this node's records and notes. */
+    if (r->version > lag_until(w) || w->view->has_drained || owner_has_judged(w, r->key, hash)) {
         return false;
     }
     if (w->view->lag == VIEW_LAG_NOTED) {
