@@ -209,7 +209,7 @@ void membership_peer_refused(struct membership *c, node_id id, usec_t now,
 void membership_locked_out(struct membership *c, usec_t now, struct membership_out *out);
 bool membership_is_locked_out(const struct membership *c);
 /* True if this node has not served since its start, and must not yet: some keys have no serving
- * owner, but one that ran on after this node. */
+ * owner, but one that ran on after this node, or one with files that this node lacks. */
 bool membership_is_behind(const struct membership *c);
 /* A member has ring entries that this node lacks, or an unknown process answers in its place. */
 void membership_ring_differs(struct membership *c, node_id id, usec_t now,
@@ -277,8 +277,8 @@ struct membership_progress {
 };
 void membership_report_progress(struct membership *c, const struct membership_progress *work,
                                 usec_t now, struct membership_out *out);
-/* True while the saved ring of the last run has to stay: this node joins, or that ring tells which
- * of its records it has yet to drop. */
+/* True while the saved ring of the last run has to stay: this node has not joined, or that ring
+ * tells which of its records it has yet to drop. */
 bool membership_keeps_saved_ring(const struct membership *c);
 /* Appends the ring for the data directory. Save it before any worker uses a view with another
  * ring_digest, degraded_at, split_at or agreed ring. Returns false if out of memory. */

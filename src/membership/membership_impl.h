@@ -529,6 +529,12 @@ enum restore_result {
 enum restore_result membership_restore_look(struct membership *c, usec_t now);
 /* Returns membership_is_behind(), and reports the first wait for that reason. */
 bool membership_restore_holds_back(struct membership *c, usec_t now);
+void membership_restore_on_serving(struct membership *c);
+/* This node goes over to another cluster. */
+void membership_restore_on_merge(struct membership *c);
+/* Call before this node follows an agreed ring. It may take up its saved ring instead. */
+void membership_restore_on_ring(struct membership *c, const struct vote_ring *r,
+                                const struct ring_entries *entries, usec_t now);
 /* See membership_locked_out(). */
 void membership_restore_shut(struct membership *c, usec_t now);
 

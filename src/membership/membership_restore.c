@@ -12,7 +12,8 @@
  * reverse order of their stops. Only an operator's "forget" ends the wait for an absent node.
  *
  * A new node that meets such nodes waits with them. If it served first, they would take it for the
- * cluster, and their keys would miss until they had offered them.
+ * cluster, and their keys would miss until they had offered them. If it has started first, and has
+ * founded a cluster, they do not join that one: it joins theirs, and then waits.
  *
  * A locked-out node knows that others are running. It waits until it reaches one. With records it
  * waits LOCKED_WAIT more, since the node that rejects it may have newer ones.
@@ -308,6 +309,50 @@ former_tell(struct membership *c, usec_t now)
     membership_majority_step(c, now);
 }
 
+/* True if all nodes of another ring still look for their cluster. */
+static bool
+nodes_are_isolated(const struct membership *c, const struct ring_entries *entries)
+{
+    struct swim_member m;
+
+    for (size_t i = 0; i < ring_entries_count(entries); i++) {
+        const struct ring_entry *op = ring_entries_at(entries, i);
+
+        if (op->kind == RING_ENTRY_MEMBER &&
+            (!swim_member_find(c->swim, op->node, &m) || m.info->search == SEARCH_DONE)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void
+membership_restore_on_ring(struct membership *c, const struct vote_ring *r,
+                           const struct ring_entries *entries, usec_t now)
+{
+    const struct vote_ring *saved = &c->restore.saved.vote.ring;
+
+    if (c->restore.until != 0 && ring_entries_count(c->ops) == 0 && r->generation != 0 &&
+        r->cluster != saved->cluster && ring_plan_order(saved, r) > 0 &&
+        nodes_are_isolated(c, entries)) {
+        former_tell(c, now);
+        c->restore.until = now + membership_scale(c, MERGE_WAIT);
+    }
+}
+
+void
+membership_restore_on_serving(struct membership *c)
+{
+    c->restore.until = 0;
+    c->restore.has_served = true;
+}
+
+void
+membership_restore_on_merge(struct membership *c)
+{
+    c->restore.has_served = false;
+}
+
 /* No other node serves, and this one has waited long enough. */
 static enum restore_result
 outage_look(struct membership *c, usec_t now)
@@ -358,9 +403,33 @@ node_is_ahead(const struct membership *c, const struct view_node *n)
            (n->state >= MEMBER_DEAD || (c->self.phase == PHASE_JOINING && !is_stuck));
 }
 
+/* True if the node may have files of this cluster, and may yet serve by them. */
+static bool
+node_has_files(const struct membership *c, const struct view_node *n)
+{
+    usec_t since = n->since > c->ring_changed_at ? n->since : c->ring_changed_at;
+
+    return n->place != RING_REPLACED && n->info.id != c->self.id &&
+           (n->state >= MEMBER_DEAD || (n->info.phase == PHASE_JOINING &&
+                                        n->info.ring_digest != 0 && c->swim_now - since < NEW_WAIT));
+}
+
+/* True if it has none, and no node serves. Its misses could then free locks that others hold. */
+static bool
+self_lacks_files(const struct membership *c)
+{
+    return c->settings->disk.data_dir[0] != '\0' && c->self.weight > 0 && !c->restore.has_served &&
+           write_level_may_exceed_one(c->settings) && membership_is_voted(c) &&
+           c->votes.ring.cluster != c->restore.saved.vote.ring.cluster &&
+           !membership_others_serve(c);
+}
+
 bool
 membership_is_behind(const struct membership *c)
 {
+    if (self_lacks_files(c)) {
+        return c->view_stale || membership_ring_strands(c, node_has_files, node_is_back);
+    }
     /* With one replica, no node takes the keys of an absent one. */
     return c->restore.until != 0 && self_is_behind(c) &&
            (membership_replicas(c) > 1 || !membership_others_serve(c)) &&

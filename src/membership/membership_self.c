@@ -274,7 +274,7 @@ change_apply(struct membership *c, enum change_kind change, usec_t now)
     } else if (change == CHANGE_SERVE || change == CHANGE_TAKE_OVER) {
         c->defend_next = c->self.phase == PHASE_UP ? now + membership_scale(c, DEFEND_EVERY) : 0;
         c->self.phase = is_stopping ? PHASE_DRAINING : PHASE_UP;
-        c->restore.until = 0;
+        membership_restore_on_serving(c);
     }
     if (change == CHANGE_TAKE_OVER && !membership_anti_entropy_has_caught_up(c)) {
         membership_anti_entropy_request(c, REASON_EARLY_TAKEOVER, now);

@@ -234,6 +234,7 @@ struct membership_restore {
     struct view            *view;         /* of that ring: view->saved */
     bool                    has_handed_over; /* membership_leave_has_handed_over() at its end */
     bool                    owes_repair;  /* that run ended while other nodes were behind */
+    bool                    has_served;   /* in its present cluster, and in this run */
     bool                    is_told;      /* it has given the saved ring to the other nodes */
     bool                    is_noted;     /* it has reported that it waits for other nodes */
     usec_t                  until;        /* end of the wait for its nodes; 0: none, or it has

@@ -206,7 +206,7 @@ state_open(struct membership *c, uint64_t run, struct buf *out)
 bool
 membership_keeps_saved_ring(const struct membership *c)
 {
-    return c->self.phase == PHASE_JOINING ||
+    return c->self.phase == PHASE_JOINING || c->stop.is_early ||
            (c->view->has_handed_over && !view_is_serving(c->view) &&
             c->settings->disk.data_dir[0] != '\0');
 }
@@ -256,9 +256,8 @@ membership_write_clean_stop(const struct membership *c, struct buf *out)
     usec_t lag = c->node ? atomic_load(&c->node->skew.lag) : 0;
     usec_t delivered = c->node ? atomic_load(&c->node->delivered_until) : 0;
     /* No failover has preceded its stop. A draft has no regular stamps. */
-    bool has_served = c->stop.is_done && !c->stop.is_early && own &&
-                      view_dead_count(c->view) == 0 && !c->view->has_missed &&
-                      membership_anti_entropy_is_verified(c) &&
+    bool has_served = c->stop.is_done && own && view_dead_count(c->view) == 0 &&
+                      !c->view->has_missed && membership_anti_entropy_is_verified(c) &&
                       (c->self.phase == PHASE_UP || own->stamp >= began || c->votes.draft != 0);
 
     return membership_keeps_saved_ring(c) ||

@@ -109,6 +109,7 @@ ring_use(struct membership *c, const struct ring_entries *entries,
     }
     if (was->generation != 0 && was->cluster != status_of(c)->ring.cluster) {
         (void)membership_note_add(c, MEMBERSHIP_MERGED);
+        membership_restore_on_merge(c);
         membership_complete_on_merge(c, was->cluster, status_of(c)->ring.cluster);
     }
     if (c->votes.draft != 0 && draft == 0) {
@@ -196,6 +197,7 @@ membership_votes_learn(struct membership *c, const struct membership_rings *hear
     const struct ring_entries *agreed = vote->number != 0 ? heard->voted : heard->used;
     uint64_t digest = ring_entries_digest(heard->used);
 
+    membership_restore_on_ring(c, &vote->ring, agreed, now);
     membership_disk_resume(c, &vote->ring, now);
     if (cluster_stays(c, &vote->ring, agreed)) {
         return;
@@ -218,6 +220,10 @@ membership_votes_received(struct membership *c, struct vote_voter from,
     struct vote_message vote = membership_rings_vote(heard, &changes);
 
     c->votes.now = now;
+    if (c->disk.may_resume && vote.ring.cluster != c->disk.votes.vote.ring.cluster) {
+        membership_fetch(c, from.id, now); /* only its whole ring tells which cluster stays */
+        return;
+    }
     membership_disk_resume(c, &vote.ring, now);
     membership_quorum_on_version(c, vote.version, now);
     consensus_receive(c->votes.consensus, from, &vote, now);

@@ -365,3 +365,77 @@ Test(membership_stopped, node_that_stops_during_its_resync_counts_on_no_successo
     stop_in_turn(0, 1, 0);
     cr_expect(zero(uint, successors_count()));
 }
+
+/* -- lost files -------------------------------------------------------------------------------- */
+
+static void
+start_empty_and_alone(int i)
+{
+    struct membership_out out;
+
+    world.node[i].facts.len = world.node[i].votes.len = 0;
+    start_with_all_seeds(i);
+    membership_set_search(world.node[i].control, SEARCH_MINORITY, world.now, &out);
+    obey(i, &out);
+    pass(10 * SEC);
+    cr_assert(serving(i), "it has founded a cluster");
+}
+
+Test(membership_stopped, empty_node_that_starts_first_joins_the_saved_ring_and_waits_with_it)
+{
+    cluster_with_disks(3, "3", "quorum", true);
+    uint64_t cluster_id = world.node[0].view->quorum.ring.cluster;
+
+    stop_in_turn(0, 3, 0);
+    start_empty_and_alone(0);
+    start_with_all_seeds(1);
+    pass(200 * SEC);
+    cr_expect(not(serving(0) || serving(1)), "only node 2 has the latest locks");
+    cr_expect(membership_is_behind(world.node[0].control));
+    start_with_all_seeds(2);
+    pass(20 * SEC);
+    agree(3, 3);
+    cr_expect(eq(u64, world.node[0].view->quorum.ring.cluster, cluster_id));
+}
+
+Test(membership_stopped, empty_node_and_one_other_of_five_serve_no_quorum_keys)
+{
+    cluster_with_disks(5, "3", "quorum", false);
+    for (int i = 0; i < 5; i++) {
+        stop(i);
+    }
+    start_empty_and_alone(0);
+    start_with_all_seeds(1);
+    pass(100 * SEC);
+    cr_expect(eq(uint, places(1), 5));
+    cr_expect(eq(int, quorum_status_of(world.node[1].view).keys, QUORUM_STATUS_REFUSED));
+}
+
+Test(membership_stopped, empty_node_that_ran_last_ends_the_wait_of_the_others)
+{
+    cluster_with_disks(3, "3", "all", true);
+    stop_in_turn(0, 3, 0);
+    start_empty_and_alone(2);
+    start_with_all_seeds(0);
+    start_with_all_seeds(1);
+    pass(100 * SEC);
+    agree(3, 3);
+}
+
+/* Its last ring was a draft, so the voters' ring, which it uses meanwhile, names it as a primary. */
+Test(membership_stopped, nodes_still_wait_after_they_are_stopped_while_they_wait)
+{
+    cluster_with_disks(4, "3", "quorum", true);
+    stop_in_turn(0, 4, 0);
+    for (int round = 0; round < 3; round++) {
+        for (int i = 0; i < 3; i++) {
+            if (round > 0) {
+                stop_cleanly(i, false);
+            }
+            start_with_all_seeds(i);
+            pass(3 * SEC);
+        }
+        pass(40 * SEC);
+        cr_assert(not(serving(0) || serving(1) || serving(2)), "round %d", round);
+    }
+}
