@@ -99,7 +99,8 @@ struct client {
     enum blocked_reason      blocked;
     enum client_resume_point begun;
     uint8_t                  reply_units;  /* as expect, but without a cautious start */
-    uint32_t                 behind_since; /* its first wait for a turn since has_read_all, or 0 */
+    uint32_t                 behind_since : 31; /* its first wait since has_read_all, or 0 */
+    bool                     waits_quietly : 1; /* its last wait was one that is never refused */
     /* estimated bytes of the next remote reply; 0: no sample yet */
     uint32_t                 expect;
     uint32_t                 credit;   /* bytes asked of held values: forward_pull.h */

@@ -11,6 +11,7 @@
 #define REFUSE_FOR    USEC_PER_SEC
 #define REFUSE_MAX    (10 * USEC_PER_SEC)
 #define SHARED_FOR    (100 * USEC_PER_MSEC)
+#define MS_MASK       0x7fffffffu
 #define NSEC_PER_BYTE 16 /* of the worker's window, which so holds half a millisecond */
 
 struct waiter {
@@ -34,17 +35,18 @@ client_tenant(const struct client *client)
     return client->tenant != NULL ? client->tenant->hash : 0;
 }
 
-/* Returns the time as client.behind_since has it: in ms, modulo 49 days, and never 0. */
+/* Returns the time as client.behind_since has it: in ms, modulo 24 days, and never 0. */
 static uint32_t
 now_ms(const struct worker *w)
 {
-    return (uint32_t)(w->now / USEC_PER_MSEC) | 1;
+    return ((uint32_t)(w->now / USEC_PER_MSEC) | 1) & MS_MASK;
 }
 
 static uint32_t
 behind_ms(const struct client *client)
 {
-    return client->behind_since != 0 ? now_ms(client->worker) - client->behind_since : 0;
+    return client->behind_since != 0 ? (now_ms(client->worker) - client->behind_since) & MS_MASK
+                                     : 0;
 }
 
 static struct fair_queue_patience *
@@ -124,7 +126,10 @@ fair_queue_wait(struct client *client, struct flow_window *f, bool may_refuse)
     *(g->first != NULL ? &g->last->next : &g->first) = x;
     g->last = x;
     f->waiters++;
-    client->behind_since = client->behind_since != 0 ? client->behind_since : now_ms(w);
+    if (client->behind_since == 0) {
+        client->behind_since = now_ms(w) & MS_MASK;
+    }
+    client->waits_quietly = !may_refuse;
     blocked_begin(client, BLOCKED_TURN);
     return true;
 }
@@ -216,7 +221,8 @@ is_overdue(const struct client *client)
     /* Waiting input takes buffers, and at their end connections are closed. */
     return client->is_overdue || client->is_gone ||
            client->worker->buffers.level >= BUFFER_CRITICAL ||
-           (now < p->until && behind_ms(client) >= p->least_ms / 4);
+           (now < p->until && p->tenant == client_tenant(client) &&
+            behind_ms(client) >= p->least_ms / 4);
 }
 
 bool
@@ -257,7 +263,8 @@ fair_queue_expire(struct worker *w, usec_t limit)
     }
 }
 
-/* A client that ends its input sooner has not given up: it only has nothing more to send. */
+/* A client that ends its input sooner has not given up: it only has nothing more to send. Neither
+ * has one that expects no reply. */
 void
 fair_queue_note_close(const struct client *client, bool is_reset)
 {
@@ -265,6 +272,12 @@ fair_queue_note_close(const struct client *client, bool is_reset)
     usec_t now = client->worker->now;
     uint32_t waited = behind_ms(client);
 
+    if (p->tenant != client_tenant(client) && now - p->closed_at >= REFUSE_MAX) {
+        *p = (struct fair_queue_patience){ .tenant = client_tenant(client) };
+    }
+    if (client->waits_quietly || p->tenant != client_tenant(client)) {
+        return;
+    }
     if ((waited < 2 * LATE_MS && !is_reset) ||
         now - client->worker->fair.stalled_at < FAIR_QUEUE_STALL_LASTS) {
         return;

@@ -7,13 +7,15 @@
 #include "node/core/flow_window.h"
 #include "types/cluster.h"
 
-#define FAIR_QUEUE_TENANTS 32u /* further ones share a struct fair_queue_patience */
+#define FAIR_QUEUE_TENANTS 32u /* of two in one struct fair_queue_patience, the later only waits   \
+                                */
 
 struct client;
 
 /* How long the clients of a tenant wait. */
 struct fair_queue_patience {
     usec_t closed_at, until;
+    uint32_t tenant;
     uint32_t closes, least_ms;  /* since a pause in the closes */
     uint32_t admitted, refused; /* commands, since until was set */
 };

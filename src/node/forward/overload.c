@@ -4,18 +4,12 @@
 #include "node/peer/peers.h"
 #include "node/wal/wal_wait.h"
 
+/* A Redis transaction, or a negative expiry time, may delete the key too. */
 static bool
 may_refuse(const struct command *c)
 {
-    return !wal_wait_is_write(c) || !(c->quiet || c->op == OP_DELETE || c->op == OP_META_DELETE);
-}
-
-static enum overload_verdict
-refuse(const struct client *client, const struct link *l, bool is_replica, uint32_t bytes)
-{
-    metric_add(&client->worker->metrics, M_OVERLOAD_REFUSED, 1);
-    overload_log_add(client, bytes, l != NULL ? l->node : 0, is_replica, true);
-    return OVERLOAD_REFUSE;
+    return !wal_wait_is_write(c) || !(c->quiet || c->op == OP_DELETE || c->op == OP_META_DELETE ||
+                                      c->op == OP_TRANSACT || c->exptime < 0);
 }
 
 enum overload_verdict
@@ -46,7 +40,9 @@ overload_admit(struct client *client, const struct command *c, uint16_t node)
         return OVERLOAD_RUN;
     }
     if (may_refuse(c) && fair_queue_refuses(client)) {
-        return refuse(client, l, l == NULL, charge.bytes);
+        metric_add(&w->metrics, M_OVERLOAD_REFUSED, 1);
+        overload_log_add(client, charge.bytes, l != NULL ? l->node : 0, l == NULL, true);
+        return OVERLOAD_REFUSE;
     }
     if (!fair_queue_wait(client, f, may_refuse(c))) {
         return OVERLOAD_RUN;
@@ -56,9 +52,9 @@ overload_admit(struct client *client, const struct command *c, uint16_t node)
     return OVERLOAD_WAIT;
 }
 
-/* Two nodes that wait for each other read nothing, so a wait ends when the link falls silent. */
-enum overload_verdict
-overload_admit_peer(struct client *peer, const struct command *c)
+/* Two nodes that wait for each other read nothing, so a wait ends when the link stands still. */
+bool
+overload_blocks_peer(struct client *peer, const struct command *c)
 {
     struct worker *w = peer->worker;
     uint16_t node[VIEW_REPLICAS_MAX];
@@ -68,17 +64,11 @@ overload_admit_peer(struct client *peer, const struct command *c)
     for (unsigned i = 0; i < count; i++) {
         const struct link *l = peers_at(w->peers, node[i]);
 
-        if (l == NULL || !link_is_crowded(l) || !link_sets_pace(l, &w->view->node[node[i]])) {
-            continue;
-        }
-        if (w->now - l->moved_at < LINK_SILENCE) {
+        if (l != NULL && link_is_crowded(l) && link_sets_pace(l, &w->view->node[node[i]])) {
             blocked_begin(peer, BLOCKED_LINK);
             peers_look_soon(w->peers);
-            return OVERLOAD_WAIT;
-        }
-        if (may_refuse(c) && w->now - w->fair.stalled_at >= FAIR_QUEUE_STALL_LASTS) {
-            return refuse(peer, l, true, c->value_len);
+            return true;
         }
     }
-    return OVERLOAD_RUN;
+    return false;
 }

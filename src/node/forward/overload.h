@@ -26,6 +26,6 @@ enum overload_verdict {
 /* Call last before a client's command with a key runs here, or is forwarded to that node. */
 enum overload_verdict overload_admit(struct client *client, const struct command *c, uint16_t node);
 
-/* The same for another node's command. It waits only while its copy would overflow the queue of a
- * replica, because the windows of many senders add up, and releases up to 0.4.0 have none. */
-enum overload_verdict overload_admit_peer(struct client *peer, const struct command *c);
+/* Blocks another node's link, and returns true, while its command's copy would overflow the queue
+ * of a replica. The windows of many senders add up, and releases up to 0.4.0 have none. */
+bool overload_blocks_peer(struct client *peer, const struct command *c);

@@ -192,19 +192,6 @@ frame_has_expired(const struct worker *w, const struct peer_frame *f, usec_t hea
     return w->now - heard > (usec_t)f->deadline_ms * USEC_PER_MSEC;
 }
 
-/* Answers the command, or blocks the link, if a replica has no room for its copy. */
-static __attribute__((cold, noinline)) enum overload_verdict
-serve_crowded(struct peer_answers *a, unsigned i, const struct command *c)
-{
-    enum overload_verdict verdict = overload_admit_peer(a->d, c);
-
-    if (verdict == OVERLOAD_REFUSE) { /* an earlier attempt may have been executed */
-        peer_answers_put(a, i, c,
-                         &(struct reply){ .code = c->request ? RPL_PEER_BUSY : RPL_OVERLOADED });
-    }
-    return verdict;
-}
-
 /* Answers or parks the next command of the frame. Returns false if the link has to wait. */
 static inline __attribute__((always_inline)) bool
 serve_admitted(struct peer_answers *a, struct command *c, const struct served *e,
@@ -221,12 +208,9 @@ serve_admitted(struct peer_answers *a, struct command *c, const struct served *e
         return true;
     }
     if (admission.verdict == ADMIT_RUN &&
-        __builtin_expect(d->worker->now - d->worker->peers->crowded_at < USEC_PER_SEC, 0)) {
-        enum overload_verdict verdict = serve_crowded(a, s->executed, c);
-
-        if (verdict != OVERLOAD_RUN) {
-            return verdict == OVERLOAD_REFUSE;
-        }
+        __builtin_expect(d->worker->now - d->worker->peers->crowded_at < USEC_PER_SEC, 0) &&
+        overload_blocks_peer(d, c)) {
+        return false;
     }
     if (__builtin_expect(d->worker->flash != NULL, 0) && route_has_key(c)) {
         struct peer_parked_origin from = { *a->asked, s->heard, d->is_held_up,

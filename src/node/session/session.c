@@ -516,14 +516,17 @@ session_rx_space(struct session *s)
     return room;
 }
 
-/* Ends the client's backlog if the read before this one, of n bytes, has emptied the socket. */
+/* Ends the client's backlog if the read before this one, of n bytes, has emptied the socket, or all
+ * of it is answered. */
 static void
 session_catch_up(struct session *s, size_t n)
 {
     struct client *d = &s->client_state;
 
     if (d->blocked == BLOCKED_NONE) {
-        d->behind_since = d->has_read_all ? 0 : d->behind_since;
+        if (d->has_read_all || (d->in.rest.len == n && !d->pending && !client_owes(d))) {
+            d->behind_since = 0;
+        }
         d->is_overdue = false;
     }
     d->has_read_all = n < s->rx_room && n < SHORT_READ;

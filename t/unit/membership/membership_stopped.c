@@ -422,7 +422,8 @@ Test(membership_stopped, empty_node_that_ran_last_ends_the_wait_of_the_others)
     agree(3, 3);
 }
 
-/* Its last ring was a draft, so the voters' ring, which it uses meanwhile, names it as a primary. */
+/* Its last ring was a draft, so the voters' ring, which it uses meanwhile, names it as a primary.
+ */
 Test(membership_stopped, nodes_still_wait_after_they_are_stopped_while_they_wait)
 {
     cluster_with_disks(4, "3", "quorum", true);

@@ -195,6 +195,39 @@ Test(overload, deletes_and_quiet_writes_are_never_refused_and_keep_their_order)
     cr_expect(has_got(&crowd[9], "VA 2\r\n23\r\n"));
 }
 
+Test(overload, loaders_that_close_after_quiet_writes_cause_no_refusal)
+{
+    begin("replicas=1");
+    (void)fill(&bulk, remote);
+    SAY(&other, "set %s 0 0 1\r\nx\r\n", second);
+    for (unsigned i = 0; i < 5; i++) {
+        SAY(&crowd[i], "set %s 0 0 1 noreply\r\nx\r\n", remote);
+    }
+    mesh_wait(&mesh, 200 * USEC_PER_MSEC);
+    for (unsigned i = 0; i < 5; i++) {
+        session_rx_end(crowd[i].session);
+    }
+    mesh_wait(&mesh, 20 * USEC_PER_MSEC);
+    release();
+    cr_expect(has_got(&other, "STORED\r\n"));
+}
+
+Test(overload, other_commands_that_delete_are_never_refused)
+{
+    begin("replicas=1");
+    drive_fini(&crowd[9]);
+    drive_init(&crowd[9], &mesh.node[0], SESSION_RESP);
+    session_set_driver(crowd[9].session, &crowd[9]);
+    (void)fill(&bulk, remote);
+    SAY(&other, "touch %s -1\r\n", second);
+    SAY(&crowd[9], "*3\r\n$7\r\nDELIFEQ\r\n$%zu\r\n%s\r\n$1\r\nx\r\n", strlen(second), second);
+    give_up(3);
+    mesh_wait(&mesh, 20 * USEC_PER_MSEC);
+    release();
+    cr_expect(has_got(&other, "NOT_FOUND\r\n"));
+    cr_expect(has_got(&crowd[9], ":0\r\n"));
+}
+
 Test(overload, wait_for_a_silent_primary_ends_after_peer_timeout)
 {
     begin("replicas=1");

@@ -627,7 +627,7 @@ begin_with_lag(const char *level)
     buf_free(&set);
 }
 
-Test(replicate, a_replica_that_lags_delays_only_the_writes_that_need_it)
+Test(replicate, a_replica_that_lags_delays_writes_unless_it_is_skipped)
 {
     static const struct {
         const char *level;
