@@ -45,6 +45,7 @@ import gateway  # noqa: E402
 import harness  # noqa: E402
 import hits  # noqa: E402
 import memory  # noqa: E402
+import overload  # noqa: E402
 import overview  # noqa: E402
 import page  # noqa: E402
 import persist  # noqa: E402
@@ -122,6 +123,7 @@ COMPARISONS = {
     "full": Comparison([full.tables], ["full"], rounds=1, seconds=0),
     "failover": Comparison([failover.tables], ["failover"], alone, rounds=4, seconds=0),
     "zone": Comparison([zone.tables], ["zone"], alone, rounds=4, seconds=0),
+    "overload": Comparison([overload.tables], ["overload"], beside_proxy, rounds=1, seconds=0),
     "gateway": Comparison([gateway.proxy_tables, gateway.idle_tables],
                           ["gateway", "gateway idle"], beside_proxy),
     "sharded": Comparison([gateway.sharded_tables], ["sharded"]),

@@ -49,6 +49,16 @@ def figures(text: str, table: str, start: str, columns: tuple[int, ...]) -> list
     return [float(row[column].split()[0]) for column in columns] if row else []
 
 
+def overload_files(path: Path, text: str) -> dict[Path, str]:
+    """Returns a plot for each kind of clients in the table on overload."""
+    head, _, *rows = page.cells(text, "overload")
+    loads = [float(cell.split()[-1]) for cell in head[2:-1]]
+    return {path.with_name("%s-%s.svg" % (path.stem, kind)): plot.lines(
+        "Served in time, by load offered: " + kind, loads,
+        {row[0].partition(": ")[2]: [float(cell) for cell in row[2:-1]]
+         for row in rows if row[0].startswith(kind)}) for kind in ("pipelines", "plain")}
+
+
 def files(path: Path) -> dict[Path, str]:
     """Returns what the page and its plots should contain."""
     text, result, links = path.read_text(), {}, []
@@ -61,7 +71,7 @@ def files(path: Path) -> dict[Path, str]:
     shares = [["[%s](#%s)" % row[:2], *("%.0f %%" % share for share in found)]
               for row in SHARES if (found := figures(text, *row[2:]))]
     lines = [*links, "", *page.table(["", "Magpie", "memcached"], shares)]
-    return {**result, path: page.replaced(text, "overview", lines)}
+    return {**result, **overload_files(path, text), path: page.replaced(text, "overview", lines)}
 
 
 def write(path: Path) -> None:

@@ -1,4 +1,4 @@
-"""Draws ratios as horizontal bars, in SVG."""
+"""Draws ratios as horizontal bars, and shares as lines, in SVG."""
 
 from __future__ import annotations
 
@@ -18,6 +18,12 @@ def text(x: float, y: float, words: str, style: str = "") -> str:
 def box(x: float, y: float, width: float, height: float, color: str) -> str:
     return '<rect x="%.0f" y="%.0f" width="%.0f" height="%.0f" fill="%s"/>' % (
         x, y, width, height, color)
+
+
+def picture(parts: Sequence[str]) -> str:
+    return ('<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" '
+            'font-family="sans-serif" font-size="12">\n%s\n</svg>\n' % (
+                WIDTH, HEIGHT, "\n".join(parts)))
 
 
 def bars(title: str, peers: Sequence[str], rows: dict[str, list[float]]) -> str:
@@ -40,6 +46,27 @@ def bars(title: str, peers: Sequence[str], rows: dict[str, list[float]]) -> str:
             parts += [box(end, y, 32, BAR + 1, "white"),  # hides the line behind the figure
                       box(LEFT, y, ratio * unit, BAR, COLORS[index]),
                       text(end + 4, y + BAR - 1, "%.2f" % ratio, 'font-size="11"')]
-    return ('<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" '
-            'font-family="sans-serif" font-size="12">\n%s\n</svg>\n' % (
-                WIDTH, HEIGHT, "\n".join(parts)))
+    return picture(parts)
+
+
+def lines(title: str, loads: Sequence[float], rows: dict[str, list[float]]) -> str:
+    """Returns a picture of what each row serves at these loads. Both are shares of a capacity."""
+    left, right = 40, WIDTH - 20
+    colors = ("#1a7f37", *COLORS, "#8250df")
+    most = max([1.0, *(share for shares in rows.values() for share in shares)])
+    xs = [left + (right - left) * load / max(loads) for load in loads]
+    parts = [box(0, 0, WIDTH, HEIGHT, "white"),
+             text(10, 22, title, 'font-size="14" font-weight="bold"')]
+    for share in (0, 0.5, 1):
+        y = BOTTOM - (BOTTOM - TOP - 10) * share / most
+        parts += [box(left, y, right - left, 1, "#ccc"), text(10, y + 4, "%g" % share)]
+    parts += [text(x, BOTTOM + 16, "%gx" % load, 'text-anchor="middle"')
+              for x, load in zip(xs, loads)]
+    for index, (name, shares) in enumerate(rows.items()):
+        x, y = 10 + 160 * (index % 2), 32 + 16 * (index // 2)
+        points = " ".join("%.0f,%.0f" % (at, BOTTOM - (BOTTOM - TOP - 10) * share / most)
+                          for at, share in zip(xs, shares))
+        parts += [box(x, y, BAR, BAR, colors[index]), text(x + 16, y + 10, name),
+                  '<polyline points="%s" fill="none" stroke="%s" stroke-width="2"/>' % (
+                      points, colors[index])]
+    return picture(parts)

@@ -75,12 +75,12 @@ def proxy_version() -> str:
 class Proxied:
     """Three memcached behind twemproxy, to which all clients connect."""
 
-    def __init__(self, settings: Settings) -> None:
+    def __init__(self, settings: Settings, options: tuple[str, ...] = OPTIONS) -> None:
         nutcracker = harness.program("NUTCRACKER", "nutcracker")
         port, statistics_port = cluster.free_ports(2)
         with contextlib.ExitStack() as stack:
             folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="magpie-bench-"))
-            servers = [stack.enter_context(server.Server(*OPTIONS, program=settings.theirs))
+            servers = [stack.enter_context(server.Server(*options, program=settings.theirs))
                        for _ in range(NODES)]
             path = os.path.join(folder, "nutcracker.yml")
             with open(path, "w") as out:
@@ -114,9 +114,9 @@ class Sharded:
 
     keys = ("--keys", "33333")
 
-    def __init__(self, settings: Settings) -> None:
+    def __init__(self, settings: Settings, options: tuple[str, ...] = OPTIONS) -> None:
         with contextlib.ExitStack() as stack:
-            servers = [stack.enter_context(server.Server(*OPTIONS, program=settings.theirs))
+            servers = [stack.enter_context(server.Server(*options, program=settings.theirs))
                        for _ in range(NODES)]
             self.close = stack.pop_all().close
         self.ports = [one.port for one in servers]
