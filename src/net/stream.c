@@ -76,7 +76,13 @@ stream_refused(struct stream *s)
     if (errno == EAGAIN || errno == EWOULDBLOCK || errno == ENOBUFS) {
         return STREAM_LEFT;
     }
-    return stream_survives(s) ? STREAM_EMPTY : STREAM_BROKEN;
+    if (!stream_survives(s)) {
+        return STREAM_BROKEN;
+    }
+    if (s->tls != NULL) {
+        tls_drop_output(s->tls);
+    }
+    return STREAM_EMPTY;
 }
 
 size_t

@@ -379,6 +379,14 @@ tls_flush(struct tls *t)
     return t->unsent.len == 0;
 }
 
+void
+tls_drop_output(struct tls *t)
+{
+    buf_free(&t->unsent);
+    t->sent = 0;
+    t->failed = false;
+}
+
 bool
 tls_is_sent(const struct tls *t)
 {

@@ -83,6 +83,8 @@ void tls_expect_also(struct tls *t, const char *alias);
 void tls_close(struct tls *t);
 /* The same without close_notify; discards buffered output. */
 void tls_abort(struct tls *t);
+/* Discards buffered output after the socket has refused it, so that the input can still be read. */
+void tls_drop_output(struct tls *t);
 /* Closes t if it is still open.  NULL is allowed. */
 void tls_free(struct tls *t);
 

@@ -36,13 +36,16 @@ overload_log_add(const struct client *client, uint32_t bytes, node_id node, bool
     uint64_t hash = client_hash(row);
 
     v->lead += hash == v->client ? (int64_t)bytes : -(int64_t)bytes;
-    if (v->lead < 0) {
+    if (v->lead <= 0) {
         v->lead = -v->lead;
         v->client = hash;
         client_print(row, &v->entry);
     }
+    bool is_due = (hash == v->client && w->now - v->entry.at >= PUBLISH_EVERY) ||
+                  (is_refused && w->now - v->entry.refused_at >= OVERLOAD_LOG_GAP);
+
     v->entry.refused_at = is_refused ? w->now : v->entry.refused_at;
-    if (hash == v->client && w->now - v->entry.at >= PUBLISH_EVERY && spin_try(&all->lock)) {
+    if (is_due && spin_try(&all->lock)) {
         v->entry.since = w->now - all->last.at < OVERLOAD_LOG_GAP ? all->last.since : w->now;
         v->entry.at = w->now;
         v->entry.node = node;
