@@ -23,8 +23,8 @@ import three
 from harness import Settings
 
 PERCENT = 2  # of a core, for each server
-BYTES = 2000
-OPTIONS = ("-t", "1", "-c", "16384")
+BYTES = 20000
+OPTIONS = ("-t", "1", "-m", "256", "-c", "16384")
 LOADS = (0.5, 1, 2, 3, 5, 0.7)  # times the capacity, one after the other
 SETTLE = 3  # seconds of each that do not count
 
@@ -39,7 +39,7 @@ class Clients(NamedTuple):
     patient: tuple[int, int]  # the connections and depth that measure the capacity
 
 
-CLIENTS = [Clients("pipelines", 48, 1000, 1000, (48, 40)), Clients("plain", 6000, 1, 250, (900, 1))]
+CLIENTS = [Clients("pipelines", 48, 250, 1000, (48, 10)), Clients("plain", 3000, 1, 250, (480, 1))]
 
 
 class Side(NamedTuple):
@@ -47,7 +47,7 @@ class Side(NamedTuple):
 
     ports: list[int]  # for the clients
     pids: list[int]  # that get the quota
-    keys: int = 3000
+    keys: int = 900
 
 
 @contextlib.contextmanager
@@ -57,15 +57,15 @@ def magpie(settings: Settings, has_all: bool = False) -> Iterator[Side]:
         keys = os.path.join(folder, "keys")
         with open(os.open(keys, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
             file.write(base64.b64encode(os.urandom(32)) + b"\n")
-        more = {"cluster_keys": keys, "flash_path": folder + "/flash%d:512m", "memory_limit": "32m"}
-        with cluster.Cluster(three.NODES, *OPTIONS, program=settings.ours, env=harness.UNCOMPRESSED,
-                             gossip_profile="lan", peer_timeout=None,
-                             **(more if has_all else {})) as c, \
+        more = {"cluster_keys": keys, "flash_path": folder + "/flash%d:512m"} if has_all else {}
+        with cluster.Cluster(three.NODES, *OPTIONS, *(["-m", "64"] if has_all else []),
+                             program=settings.ours, env=harness.UNCOMPRESSED, gossip_profile="lan",
+                             peer_timeout=None, **more) as c, \
                 c.gateway(*OPTIONS, *(["--cluster-keys=" + keys] if has_all else []),
                           program=settings.ours) as gateway:
             server.wait_until(lambda: three.Proxied.answers(gateway.port))
             yield Side([gateway.port], [node.pid for node in c.running()],
-                       60000 if has_all and not settings.is_short else 3000)
+                       9000 if has_all and not settings.is_short else 900)
 
 
 @contextlib.contextmanager
@@ -108,7 +108,7 @@ def served(side: Side, shape: tuple[int, int, int], rates: list[float],
 
 def measure(settings: Settings, clients: Clients, name: str) -> list[str]:
     """Returns the cells of a row."""
-    seconds = 1 if settings.is_short else 8
+    seconds = 1 if settings.is_short else 7
     with SIDES[name](settings) as side:
         fill(side)
         with contextlib.ExitStack() as quotas:

@@ -278,18 +278,22 @@ fair_queue_note_close(const struct client *client, bool is_reset)
     if (client->waits_quietly || p->tenant != client_tenant(client)) {
         return;
     }
-    if ((waited < 2 * LATE_MS && !is_reset) ||
-        now - client->worker->fair.stalled_at < FAIR_QUEUE_STALL_LASTS) {
+    if (waited < 2 * LATE_MS && !is_reset) {
         return;
     }
     if (now - p->closed_at >= CLOSES_PAUSE) {
         p->closes = 0;
+        p->until = p->until > now ? p->until : now;
         p->least_ms = PATIENCE_MS;
     }
     p->closed_at = now;
     waited = waited > 4 * LATE_MS ? waited : 4 * LATE_MS;
     p->least_ms = waited < p->least_ms ? waited : p->least_ms;
-    if (++p->closes >= CLOSES_MIN) {
+    /* Closes after a stall count only if they go on. Without refusals, until is their start. */
+    bool is_pause = now - client->worker->fair.stalled_at < FAIR_QUEUE_STALL_LASTS &&
+                    now >= p->until && now - p->until < CLOSES_PAUSE;
+
+    if (++p->closes >= CLOSES_MIN && !is_pause) {
         p->until = now + REFUSE_FOR;
         p->admitted = p->refused = 0;
     }

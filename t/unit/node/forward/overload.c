@@ -175,6 +175,23 @@ Test(overload, clients_that_give_up_during_a_pause_cause_no_refusal)
     cr_expect(has_got(&other, "STORED\r\n"));
 }
 
+Test(overload, clients_that_keep_giving_up_cause_refusals_despite_stalls)
+{
+    begin("replicas=1");
+    mesh.node[0].settings.cluster.peer_timeout = 60 * USEC_PER_SEC;
+    (void)fill(&bulk, remote);
+    mesh_wait(&mesh, LINK_STALL);
+    for (unsigned i = 0; i < 10; i++) {
+        SAY(&crowd[i], "get %s\r\nset %s 0 0 1\r\nx\r\n", second, remote);
+        cr_assert(waits(&crowd[i]));
+        (void)session_survives_reset(crowd[i].session);
+        mesh_wait(&mesh, 240 * USEC_PER_MSEC);
+    }
+    SAY(&other, "set %s 0 0 1\r\nx\r\n", second);
+    mesh_wait(&mesh, 100 * USEC_PER_MSEC);
+    cr_expect(has_got(&other, OVERLOADED));
+}
+
 Test(overload, deletes_and_quiet_writes_are_never_refused_and_keep_their_order)
 {
     begin("replicas=1");
