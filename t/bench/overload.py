@@ -12,6 +12,7 @@ import resource
 import socket
 import statistics
 import tempfile
+import time
 from typing import Callable, Iterator, NamedTuple
 
 import cgroup
@@ -115,6 +116,7 @@ def measure(settings: Settings, clients: Clients, name: str) -> list[str]:
             for pid in side.pids:
                 quotas.enter_context(cgroup.cpu_quota(pid, PERCENT))
             capacity = max(1, served(side, (*clients.patient, 30000), [1e6], seconds)[0])
+            time.sleep(min(SETTLE, seconds))  # the servers still work on the last requests
             rates = served(side, clients[1:4], [load * capacity for load in LOADS], seconds)
     cells = [page.number(capacity), *("%.2f" % (rate / capacity) for rate in rates)]
     harness.progress("%s, %s: %s" % (clients.name, name, " ".join(cells)))
