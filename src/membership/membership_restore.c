@@ -410,8 +410,9 @@ node_has_files(const struct membership *c, const struct view_node *n)
     usec_t since = n->since > c->ring_changed_at ? n->since : c->ring_changed_at;
 
     return n->place != RING_REPLACED && n->info.id != c->self.id &&
-           (n->state >= MEMBER_DEAD || (n->info.phase == PHASE_JOINING &&
-                                        n->info.ring_digest != 0 && c->swim_now - since < NEW_WAIT));
+           (n->state >= MEMBER_DEAD ||
+            (n->info.phase == PHASE_JOINING && n->info.ring_digest != 0 &&
+             c->swim_now - since < NEW_WAIT));
 }
 
 /* True if it has none, and no node serves. Its misses could then free locks that others hold. */

@@ -7,8 +7,8 @@
 #include "node/core/flow_window.h"
 #include "types/cluster.h"
 
-#define FAIR_QUEUE_TENANTS 32u /* of two in one struct fair_queue_patience, the later only waits   \
-                                */
+/* Of two tenants in one struct fair_queue_patience, the later one only waits. */
+#define FAIR_QUEUE_TENANTS 32u
 
 struct client;
 
