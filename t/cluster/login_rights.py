@@ -168,6 +168,11 @@ def tenant_leaves_connections_to_others():
         tap.between(count, 76, 81, "it has most connections")
         tap.is_([log_in(name)[1] for name in (b"bank", b"admin")], [b"STORED\r\n"] * 2,
                 "another tenant and an operator get in")
+        for name in (b"bank", b"shop", b"bank"):
+            while log_in(name)[1] == b"STORED\r\n":
+                pass
+        tap.is_([log_in(b"admin")[1] for _ in range(3)], [b"STORED\r\n"] * 3,
+                "an operator also does when the tenants have all they can get")
 
 
 def config_check_names_logins():

@@ -4,7 +4,8 @@
 
 #include <stdlib.h>
 
-#define OWN_TO_FREE 8 /* so a single tenant can have 89 % of max_connections */
+#define OWN_TO_FREE 8 /* so a single tenant can have 88 % of max_connections */
+#define RESERVED    4 /* connections that all tenants together leave to other users */
 
 static void
 refusal_note(struct worker *w, const struct conn_addr *from, enum auth_verdict verdict,
@@ -72,11 +73,12 @@ has_too_many(const struct node *n, struct slice name)
 {
     int64_t free = SETTINGS_LIVE(n->settings->net.max_connections);
 
+    free -= free / 16 < RESERVED ? free / 16 : RESERVED;
     free -= metric_get(&n->shared, M_CURR_CONNS) - 1; /* without the one that logs in */
     for (unsigned i = 0; i < n->worker_count; i++) {
         free -= metric_get(&n->workers[i]->metrics, M_CURR_CONNS);
     }
-    return conn_table_count_user(n->conns, name) >= OWN_TO_FREE * (free > 1 ? free : 1) &&
+    return conn_table_count_user(n->conns, name) >= OWN_TO_FREE * free &&
            tenant_state_of(n, name, tenant_of_gateway(n)) != TENANT_NONE;
 }
 
