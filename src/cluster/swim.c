@@ -18,6 +18,7 @@ swim_config_defaults(struct swim_config *c)
         .rejoin_interval = 10 * USEC_PER_SEC,
         .remember = 72 * 3600 * USEC_PER_SEC,
         .indirect = 3,
+        .eager = 3,
         .fanout = 3,
         .alpha = 4,
         .beta = 6,

@@ -42,6 +42,7 @@ struct swim_config {
     usec_t   rejoin_interval;      /* 10 s, +-50 % */
     usec_t   remember;             /* 72 h: dead members are retried for this long */
     unsigned indirect;             /* 3: helpers asked to ping */
+    unsigned eager;                /* 3: new seeds asked at once, before the next rejoin */
     unsigned fanout;               /* 3: targets of each gossip round */
     unsigned alpha, beta;          /* 4, 6: the base suspicion timeout is alpha * max(1, log10 n)
                                       intervals; minimum: times awareness + 1; maximum: times
@@ -172,6 +173,8 @@ bool swim_member_find(const struct swim *s, node_id id, struct swim_member *ret)
 /* Returns the seeds that a process needs to be invited at a seed's address: those of the last
  * member there, else CLUSTER_SEEDS_ANY. Returns CLUSTER_SEEDS_UNKNOWN if addr is no seed. */
 uint32_t swim_seed_invitation(const struct swim *s, const struct addr *addr);
+/* Returns the number of seeds in the present list. */
+size_t swim_seed_count(const struct swim *s);
 /* Returns the number of alive or suspected members, including this node. */
 size_t swim_alive(const struct swim *s);
 /* Lifeguard's score, 0 (healthy) to 7. */

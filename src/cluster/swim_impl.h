@@ -25,7 +25,6 @@
 #define DRAFTS_MAX      64  /* datagrams of one step */
 #define ROOM_KEPT       256 /* capacity of an output array that is kept between steps */
 #define SYNCS_MAX       4   /* push/pulls requested in one step */
-#define EAGER_MAX       3   /* new seeds asked at once, without waiting for the next rejoin */
 #define SKIPS_MAX       3   /* rounds in which a member with recent traffic is not probed */
 #define DEAD_TOLD       (30 * USEC_PER_SEC) /* dead members are sent gossip for this long */
 #define CONFLICT_DEAD   (5 * USEC_PER_SEC)  /* then another node may take a dead member's id */

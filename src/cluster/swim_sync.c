@@ -23,7 +23,7 @@ swim_sync_init(struct swim *s)
     s->sync_at = s->now + (usec_t)rng_below(&s->rng, (uint64_t)s->config.sync_interval);
     s->rejoin_wait = s->config.rejoin_interval / HASTE + 1;
     s->rejoin_at = s->now + swim_vary(s, s->rejoin_wait);
-    s->eager = EAGER_MAX;
+    s->eager = s->config.eager;
 }
 
 static void
@@ -190,8 +190,8 @@ swim_sync_moved(struct swim *s, uint16_t from, uint16_t to)
 
 /* -- rejoining --------------------------------------------------------------------------------- */
 
-static size_t
-seeds_fresh(const struct swim *s)
+size_t
+swim_seed_count(const struct swim *s)
 {
     size_t fresh = 0;
 
@@ -260,9 +260,9 @@ rejoin_step(struct swim *s)
 {
     size_t alive = s->state_count[MEMBER_ALIVE];
     size_t dead = s->state_count[MEMBER_DEAD];
-    size_t seeds = seeds_fresh(s);
+    size_t seeds = swim_seed_count(s);
 
-    s->eager = EAGER_MAX;
+    s->eager = s->config.eager;
     if (alive == 0) {
         rejoin_alone(s, seeds, dead);
         return;

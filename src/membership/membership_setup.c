@@ -10,6 +10,8 @@
 /* The first incarnation is the start time in this unit, so that it exceeds those of the previous
  * run. Each announcement takes one, and a node makes a few in its first second. */
 #define INCARNATION_UNIT (USEC_PER_SEC / 16)
+/* Seeds asked at once. The first few may all be in a site that has just lost its locks. */
+#define EAGER_QUORUM 32u
 
 static void
 self_init(struct membership *c, const struct member_info *given, usec_t now)
@@ -47,6 +49,7 @@ swim_make(struct membership *c, usec_t now)
     s.gossip_interval = membership_scale(c, s.gossip_interval);
     s.sync_interval = membership_scale(c, s.sync_interval);
     s.rejoin_interval = membership_scale(c, s.rejoin_interval);
+    s.eager = write_level_uses_quorum(c->settings) ? EAGER_QUORUM : s.eager;
     return swim_new(&s, now);
 }
 

@@ -10,6 +10,7 @@
  */
 #include "base/hash.h"
 #include "membership/membership_impl.h"
+#include "settings/write_level.h"
 #include "node/core/node.h"
 #include "store/store_replication.h"
 
@@ -255,12 +256,22 @@ membership_votes_found(struct membership *c, const struct ring_changes *changes,
     return ok;
 }
 
+/* True if seeds that have not answered yet may belong to a cluster that holds locks. The nodes of a
+ * site that has lost its power meet each other first. */
+static bool
+others_may_hold_locks(const struct membership *c)
+{
+    return write_level_uses_quorum(c->settings) &&
+           2 * swim_alive(c->swim) <= swim_seed_count(c->swim);
+}
+
 /* Starts a cluster. Of nodes that start together, the first does, and the others join it. */
 static void
 start_step(struct membership *c, usec_t now)
 {
     if (c->votes.request.count > 0 &&
-        (membership_self_is_lowest(c) || membership_is_due(c, c->join_until, now))) {
+        ((membership_self_is_lowest(c) && !others_may_hold_locks(c)) ||
+         membership_is_due(c, c->join_until, now))) {
         (void)membership_votes_found(c, &c->votes.request, now);
     }
 }
