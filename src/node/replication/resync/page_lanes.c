@@ -39,6 +39,7 @@ page_lanes_new(struct page_pull *lead)
         return NULL;
     }
     all->lead = lead;
+    all->window.growth = (int32_t)(FLIGHT_MAX - FLOW_WINDOW_USUAL);
     all->page_bytes = FLIGHT_MAX; /* until a reply shows that the values are small */
     for (unsigned i = 0; i < LANES; i++) {
         all->lane[i].pull.lane = (uint16_t)(i + 1);
