@@ -6,6 +6,7 @@
 #include "effort.h"
 #include "flash_rig.h"
 #include "mesh.h"
+#include "node/peer/peers.h"
 #include "node/session/session.h"
 #include <criterion/criterion.h>
 
@@ -161,7 +162,12 @@ Test(peer_parked, link_waits_only_once_a_quarter_of_the_buffers_is_parked, LONG_
     struct drive other[16];
     unsigned count = 0;
     char name[64];
+    struct worker *front = m.node[FRONT].worker;
 
+    /* The sender has no windows, as in releases up to 0.4.0. */
+    for (unsigned kind = 0; kind < FLOW_WINDOW_CLASSES; kind++) {
+        front->peers->first->window[kind].growth = 32 << 20;
+    }
     for (; session_wants_more(m.wire[FRONT][FULL].peer); count++) {
         cr_assert_lt(count, 16);
         read_is_answered();
