@@ -132,8 +132,13 @@ reply_count(struct worker *w, struct page_lanes *all, const struct lane *a)
         all->lead->next = by_rate;
     }
     metric_add(&w->metrics, M_PULLED_BYTES, (int64_t)a->pull.bytes);
-    flow_window_end(&all->window, (struct flow_window_charge){ a->expected, FLOW_WINDOW_REPAIR },
-                    w->now - a->pull.asked);
+    if (w->now > a->pull.asked) {
+        flow_window_end(&all->window,
+                        (struct flow_window_charge){ a->expected, FLOW_WINDOW_REPAIR },
+                        w->now - a->pull.asked);
+    } else { /* the clock has not moved, so this is no measure of the path */
+        all->window.flight -= a->expected;
+    }
     all->flight--;
     atomic_fetch_sub(&w->node->pulls, 1);
 }
