@@ -185,7 +185,7 @@ copy_keep_follow_pools(struct node *n, const struct view *v)
 
     n->kept->rings = rings;
     if (now > 0 && whole > 0) { /* else it keeps its last part, for the records that it still has */
-        store_set_pools_part(n->store, (uint32_t)(whole * POOLS_WHOLE) / copies,
+        store_set_pools_part(n->store, (uint32_t)((double)whole * POOLS_WHOLE) / copies,
                              fmaxf(now / whole, 1));
         n->pools.loss_growth = worst / now;
     }

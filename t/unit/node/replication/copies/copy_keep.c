@@ -11,6 +11,7 @@
 #include <string.h>
 
 static struct drive_node self;
+static unsigned id_step = 1; /* between the ids of the members */
 
 /* zones has a letter for each node, and this node is the first. Those in upper case are gone.
  * An s is a node of zone a that has announced its restart. */
@@ -26,7 +27,7 @@ follow(const char *zones, unsigned replicas, enum member_state gone, bool is_sup
                                                   .replicas = (uint8_t)replicas });
     for (unsigned i = 0; zones[i] != '\0'; i++) {
         struct ring_entry op = {
-            .kind = RING_ENTRY_MEMBER, .node = i + 1, .state = RING_UP, .stamp = 1, .weight = 1
+            .kind = RING_ENTRY_MEMBER, .node = i * id_step + 1, .state = RING_UP, .stamp = 1, .weight = 1
         };
 
         member[i].info = (struct member_info){ .id = op.node, .weight = 1 };
@@ -100,6 +101,20 @@ Test(copy_keep, reserve_grows_with_the_keys_of_lost_members)
         follow(rows[i].after, rows[i].replicas, MEMBER_DEAD, false);
         cr_expect_float_eq(reserve_of("a") / share, rows[i].growth, 0.1, "%s", rows[i].why);
         cr_expect_float_eq(reserve_of("b") / size, rows[i].growth, 0.1, "%s", rows[i].why);
+    }
+}
+
+/* Release 0.4.0 rounds this node's part down, and an upgrade must not change a limit. */
+Test(copy_keep, part_of_a_size_is_rounded_down)
+{
+    const uint64_t size = 3 << 20, all = 2 * (uint64_t)CLUSTER_PARTITIONS;
+
+    for (id_step = 1; id_step < 300; id_step++) {
+        follow("aaa", 2, MEMBER_DEAD, false);
+        uint64_t own = ((uint64_t)reserve_of("b") * all + size / 2) / size;
+
+        cr_expect_eq((uint64_t)reserve_of("b"),
+                     (size - 1) * (own * POOLS_WHOLE / all) / POOLS_WHOLE + 1, "%u", id_step);
     }
 }
 
