@@ -8,7 +8,8 @@
  *   3/8 for links    the windows of a busy node shrink (forward/overload.h)
  *   1/2 for links    that node misses writes, and commands for it fail
  *   5/8              only one client at a time may continue a long request
- *   7/8              the driver closes clients that hold buffers and make no progress
+ *   7/8              the driver closes clients that hold buffers and make no progress; while
+ *                    commands wait for their turn, only short requests are read
  *   all              a client that needs more is closed
  *
  * A client that reads its replies always has a small allowance, so it never waits for another

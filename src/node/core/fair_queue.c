@@ -2,7 +2,8 @@
 #include "node/core/deferred.h"
 #include "node/core/tenant.h"
 
-#define QUANTUM       (16 << 10) /* bytes of one turn */
+#define QUANTUM       (16 << 10)  /* bytes of one turn */
+#define ARREARS_MAX   (512 << 10) /* bytes by which a tenant may catch up */
 #define GROUPS_SPARE  64u
 #define LATE_MS       50u
 #define CLOSES_MIN    3u /* fewer clients may have crashed */
@@ -49,13 +50,60 @@ behind_ms(const struct client *client)
                                      : 0;
 }
 
-static struct fair_queue_patience *
-patience_of(const struct client *client)
+/* Returns the account of the client's tenant. It replaces the longest unused one of its set. */
+static struct fair_queue_account *
+account_of(const struct client *client)
 {
-    return &client->worker->fair.patience[client_tenant(client) % FAIR_QUEUE_TENANTS];
+    uint32_t tenant = client_tenant(client);
+    struct fair_queue_account *set = client->worker->fair.account[tenant / 2 % FAIR_QUEUE_SETS];
+    struct fair_queue_account *oldest = set;
+
+    for (struct fair_queue_account *a = set; a < set + FAIR_QUEUE_WAYS; a++) {
+        if (a->tenant == tenant) {
+            return a;
+        }
+        oldest = a->used_at < oldest->used_at ? a : oldest;
+    }
+    *oldest = (struct fair_queue_account){ .tenant = tenant, .used_at = oldest->used_at + 1 };
+    return oldest;
 }
 
 /* -- waiting ----------------------------------------------------------------------------------- */
+
+static struct fair_group *
+group_find(const struct flow_window *f, uint32_t tenant)
+{
+    struct fair_group *g = f->first;
+
+    while (g != NULL && g->tenant != tenant) {
+        g = g->next;
+    }
+    return g;
+}
+
+/* True if the client's tenant has had less than another, and none of its clients waits here. A
+ * connection waits at one window at a time, while a tenant with many is served at all others. */
+static bool
+may_catch_up(const struct client *client, const struct flow_window *f, uint32_t bytes)
+{
+    const struct fair_group *g;
+
+    return account_of(client)->served + bytes <= client->worker->fair.most_served &&
+           f->waiters > 0 && f->flight < flow_window_size(f) + FLOW_WINDOW_USUAL &&
+           ((g = group_find(f, client_tenant(client))) == NULL || g->first == NULL);
+}
+
+static void
+served_add(const struct client *client, uint32_t bytes)
+{
+    struct fair_queues *q = &client->worker->fair;
+    struct fair_queue_account *p = account_of(client);
+    int64_t least = q->most_served - ARREARS_MAX;
+
+    p->used_at = client->worker->now;
+    p->served = (p->served > least ? p->served : least) + bytes;
+    q->most_served = p->served > q->most_served ? p->served : q->most_served;
+}
 
 /* A turn also counts at other windows, or a pipeline would send one command in each. */
 bool
@@ -68,10 +116,14 @@ fair_queue_admit(struct client *client, const struct flow_window *f, uint32_t by
 
     if (has_turn) {
         q->turn.group->credit -= bytes;
+        served_add(client, bytes);
     } else if (f->waiters > 0 || !flow_window_has_room(f)) {
-        return false;
+        if (!may_catch_up(client, f, bytes)) {
+            return false;
+        }
+        served_add(client, bytes);
     }
-    patience_of(client)->admitted++;
+    account_of(client)->admitted++;
     return true;
 }
 
@@ -95,11 +147,8 @@ group_append(struct flow_window *f, struct fair_group *g)
 static struct fair_group *
 group_of(struct fair_queues *q, struct flow_window *f, uint32_t tenant)
 {
-    struct fair_group *g = f->first;
+    struct fair_group *g = group_find(f, tenant);
 
-    while (g != NULL && g->tenant != tenant) {
-        g = g->next;
-    }
     if (g == NULL && (g = freelist_alloc(&q->spare_groups, sizeof *g)) != NULL) {
         *g = (struct fair_group){ .tenant = tenant, .credit = QUANTUM };
         if (f->first == NULL) {
@@ -208,7 +257,7 @@ fair_queue_wake_all(struct worker *w)
 static bool
 is_overdue(const struct client *client)
 {
-    struct fair_queue_patience *p = patience_of(client);
+    struct fair_queue_account *p = account_of(client);
     usec_t now = client->worker->now;
 
     if (now >= p->until && p->refused > 0) {
@@ -221,8 +270,7 @@ is_overdue(const struct client *client)
     /* Waiting input takes buffers, and at their end connections are closed. */
     return client->is_overdue || client->is_gone ||
            client->worker->buffers.level >= BUFFER_CRITICAL ||
-           (now < p->until && p->tenant == client_tenant(client) &&
-            behind_ms(client) >= p->least_ms / 4);
+           (now < p->until && behind_ms(client) >= p->least_ms / 4);
 }
 
 bool
@@ -230,7 +278,7 @@ fair_queue_refuses(const struct client *client)
 {
     bool refuses = is_overdue(client);
 
-    patience_of(client)->refused += refuses;
+    account_of(client)->refused += refuses;
     return refuses;
 }
 
@@ -268,17 +316,11 @@ fair_queue_expire(struct worker *w, usec_t limit)
 void
 fair_queue_note_close(const struct client *client, bool is_reset)
 {
-    struct fair_queue_patience *p = patience_of(client);
+    struct fair_queue_account *p = account_of(client);
     usec_t now = client->worker->now;
     uint32_t waited = behind_ms(client);
 
-    if (p->tenant != client_tenant(client) && now - p->closed_at >= REFUSE_MAX) {
-        *p = (struct fair_queue_patience){ .tenant = client_tenant(client) };
-    }
-    if (client->waits_quietly || p->tenant != client_tenant(client)) {
-        return;
-    }
-    if (waited < 2 * LATE_MS && !is_reset) {
+    if (client->waits_quietly || (waited < 2 * LATE_MS && !is_reset)) {
         return;
     }
     if (now - p->closed_at >= CLOSES_PAUSE) {
@@ -286,7 +328,7 @@ fair_queue_note_close(const struct client *client, bool is_reset)
         p->until = p->until > now ? p->until : now;
         p->least_ms = PATIENCE_MS;
     }
-    p->closed_at = now;
+    p->closed_at = p->used_at = now;
     waited = waited > 4 * LATE_MS ? waited : 4 * LATE_MS;
     p->least_ms = waited < p->least_ms ? waited : p->least_ms;
     /* Closes after a stall count only if they go on. Without refusals, until is their start. */

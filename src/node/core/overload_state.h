@@ -7,13 +7,16 @@
 #include "node/core/flow_window.h"
 #include "types/cluster.h"
 
-/* Of two tenants in one struct fair_queue_patience, the later one only waits. */
-#define FAIR_QUEUE_TENANTS 32u
+/* The accounts of the tenants are a set-associative cache. */
+#define FAIR_QUEUE_SETS 16u
+#define FAIR_QUEUE_WAYS 8u
 
 struct client;
 
-/* How long the clients of a tenant wait. */
-struct fair_queue_patience {
+/* How long the clients of a tenant wait, and what they have had. */
+struct fair_queue_account {
+    int64_t served; /* bytes at all windows that were full */
+    usec_t used_at; /* when it last met a full window */
     usec_t closed_at, until;
     uint32_t tenant;
     uint32_t closes, least_ms;  /* since a pause in the closes */
@@ -29,11 +32,12 @@ struct fair_queues {
         struct fair_group *group;
     } turn;
     struct freelist spare_groups;
+    int64_t most_served;       /* of all tenants */
     usec_t stalled_at;         /* when a link last stood still, which is no overload */
     struct flow_window worker; /* the time that tenants have had in this loop iteration */
     uint32_t last_tenant;      /* that has run; 0: a connection without one */
     usec_t shared_at;          /* when that last changed */
-    struct fair_queue_patience patience[FAIR_QUEUE_TENANTS];
+    struct fair_queue_account account[FAIR_QUEUE_SETS][FAIR_QUEUE_WAYS];
 };
 
 struct overload_log_entry {
@@ -47,6 +51,9 @@ struct overload_log_entry {
 struct overload_log {
     struct spin lock;
     struct overload_log_entry last;
+    /* These need no lock. */
+    _Atomic usec_t waited_at;  /* when a client last waited for its turn */
+    _Atomic usec_t shed_until; /* the listeners admit few new clients until then */
 };
 
 /* One per worker. */

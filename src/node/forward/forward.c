@@ -9,6 +9,7 @@
 #include "node/forward/forward_stall.h"
 #include "node/forward/near_track.h"
 #include "node/forward/outcomes.h"
+#include "node/forward/overload.h"
 #include "node/forward/sent_keys.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
@@ -115,7 +116,8 @@ forward_command(struct client *d, uint16_t target, const struct command *c, enum
     struct link *l = peers_at(w->peers, target);
     struct replyq_segment *slot;
 
-    if (!l || (d->has_timed_out && forward_stall_skips(d, l)) || !link_allow(l, w->now)) {
+    if (!l || (((d->has_timed_out && forward_stall_skips(d, l)) || !link_allow(l, w->now)) &&
+               !overload_keeps(l, c))) {
         store_drop(w->ctx, item);
         return l && l->state == LINK_UP ? RPL_PEER_BUSY : RPL_PEER_DOWN;
     }
@@ -319,7 +321,7 @@ forward_fail(struct request *r, enum reply_code why)
  * Extends the deadline while the link receives data, and returns true if it did. Replies come
  * roughly in order, so the request is probably queued, not lost. Extensions are unlimited while
  * chunks arrive, otherwise at most LINK_RENEWALS_MAX. A request that has been redirected twice gets
- * none of those: each would allow further retries, without an end.
+ * none of those: each would allow further retries, without an end. overload.h may keep it longer.
  */
 static bool
 request_may_wait(struct request *r, usec_t now)
@@ -333,10 +335,16 @@ request_may_wait(struct request *r, usec_t now)
     }
     if (l->heard + time > now && r->renewals < LINK_RENEWALS_MAX && r->turned_away < 2) {
         r->renewals++;
+        link_note_delay(l, r->asked, l->heard);
         link_renew(l, r, l->heard + time);
         return true;
     }
-    return false;
+    usec_t deadline = overload_deadline(r);
+
+    if (deadline > now) {
+        link_renew(l, r, deadline);
+    }
+    return deadline > now;
 }
 
 void

@@ -10,6 +10,7 @@
 #include "node/forward/forward_retry.h"
 #include "node/forward/near_track.h"
 #include "node/forward/outcomes.h"
+#include "node/forward/overload.h"
 #include "node/forward/sent_keys.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
@@ -41,7 +42,7 @@ forward_copy(struct request *one, const struct request *r, unsigned i)
     sendq_hold(one->block);
     one->at = (uint32_t)(k.entry.ptr - r->block->bytes) - PEER_HEADER; /* as if it had a frame */
     one->len = PEER_HEADER + (uint32_t)k.entry.len;
-    one->deadline = r->deadline;
+    one->deadline = overload_deadline(r);
     one->asked = r->asked;
     one->awaited = request_awaited(r, r->peers->worker->now);
     one->is_unsure = r->is_unsure;

@@ -5,6 +5,7 @@
 #include "node/forward/admit.h"
 #include "node/forward/forward.h"
 #include "node/forward/near_track.h"
+#include "node/forward/overload.h"
 #include "node/forward/retry_order.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
@@ -94,6 +95,7 @@ forward_retry_link(struct link *l, usec_t now)
             replicate_resend(l, r);
         } else {
             r->is_unsure = r->is_unsure || may_be_sent;
+            r->deadline = overload_deadline(r);
             forward_retry_start(r, now);
         }
     }
@@ -227,7 +229,8 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
         }
         l = peers_at(w->peers, admission.node);
     }
-    if (!l || !link_allow(l, w->now)) {
+    /* On a congested link all retries pass, so that those which overload.h keeps overtake none. */
+    if (!l || !((link_is_congested(l) && link_has_room(l, w)) || link_allow(l, w->now))) {
         return peers_expect_failover(w->peers) ? RETRY_WAIT : RETRY_NO_NODE;
     }
     if ((r->item && r->is_unsure && !link_has_long_ids(l)) ||

@@ -1,12 +1,15 @@
 #include "node/forward/overload.h"
 #include "node/core/fair_queue.h"
 #include "node/core/overload_log.h"
+#include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
 #include "node/wal/wal_wait.h"
 
+#define KEEP_MAX (60 * USEC_PER_SEC) /* a frame can state an age of 65 s */
+
 /* A Redis transaction, or a negative expiry time, may delete the key too. */
-static bool
-may_refuse(const struct command *c)
+bool
+overload_may_refuse(const struct command *c)
 {
     return !wal_wait_is_write(c) || !(c->quiet || c->op == OP_DELETE || c->op == OP_META_DELETE ||
                                       c->op == OP_TRANSACT || c->exptime < 0);
@@ -18,7 +21,7 @@ overload_admit(struct client *client, const struct command *c, uint16_t node)
     struct worker *w = client->worker;
     struct link *l = peers_at(w->peers, node);
 
-    if (client->is_gone && may_refuse(c)) {
+    if (client->is_gone && overload_may_refuse(c)) {
         return OVERLOAD_SKIP;
     }
     if (node == ROUTE_HERE ? !wal_wait_is_write(c) : l == NULL) {
@@ -39,17 +42,44 @@ overload_admit(struct client *client, const struct command *c, uint16_t node)
         client->is_overdue = false;
         return OVERLOAD_RUN;
     }
-    if (may_refuse(c) && fair_queue_refuses(client)) {
+    if (overload_may_refuse(c) && fair_queue_refuses(client)) {
         metric_add(&w->metrics, M_OVERLOAD_REFUSED, 1);
         overload_log_add(client, charge.bytes, l != NULL ? l->node : 0, l == NULL, true);
         return OVERLOAD_REFUSE;
     }
-    if (!fair_queue_wait(client, f, may_refuse(c))) {
+    if (!fair_queue_wait(client, f, overload_may_refuse(c))) {
         return OVERLOAD_RUN;
     }
     metric_add(&w->metrics, M_OVERLOAD_WAITS, 1);
     peers_look_soon(w->peers);
     return OVERLOAD_WAIT;
+}
+
+bool
+overload_keeps(const struct link *l, const struct command *c)
+{
+    return !overload_may_refuse(c) && link_is_congested(l) && link_has_room(l, l->peers->worker);
+}
+
+usec_t
+overload_deadline(const struct request *r)
+{
+    const struct worker *w = r->peers->worker;
+    usec_t later = w->now + SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
+    struct frame_iter_walk k;
+
+    if (r->kind != REQUEST_COMMANDS || r->block == NULL || later <= r->deadline ||
+        w->now - r->asked >= KEEP_MAX || !link_is_congested(r->link)) {
+        return r->deadline;
+    }
+    frame_iter_walk(&k, r);
+    for (unsigned i = 0; i < r->count; i++) {
+        frame_iter_next(&k);
+        if (r->slot[i] != NULL && !overload_may_refuse(&k.c)) {
+            return later;
+        }
+    }
+    return r->deadline;
 }
 
 /* Two nodes that wait for each other read nothing, so a wait ends when the link stands still. */

@@ -7,7 +7,8 @@
  * pressure reaches the client that causes it, through any number of gateways.
  *
  * A refused command is not executed. A delete, and a write without a reply, are never
- * refused: the client would leave an outdated value behind.
+ * refused: the client would leave an outdated value behind. On a congested link (link.h) they
+ * also outlast timeouts, an open circuit breaker and reconnects.
  *
  * All calls: the worker's thread, with a view. Tested in t/unit/node/forward/overload.c and
  * t/sim/overload.c.
@@ -16,6 +17,9 @@
 #include "node/core/client.h"
 #include "node/core/route.h"
 
+struct link;
+struct request;
+
 enum overload_verdict {
     OVERLOAD_RUN,
     OVERLOAD_WAIT,   /* the connection is now blocked */
@@ -23,8 +27,16 @@ enum overload_verdict {
     OVERLOAD_SKIP,   /* without a reply, because the client is gone */
 };
 
+/* False for a command that must take effect. */
+bool overload_may_refuse(const struct command *c);
+
 /* Call last before a client's command with a key runs here, or is forwarded to that node. */
 enum overload_verdict overload_admit(struct client *client, const struct command *c, uint16_t node);
+
+/* True if the command is to be queued on a link that admits no others. */
+bool overload_keeps(const struct link *l, const struct command *c);
+/* Returns the deadline of a request of r->link, which is later than r->deadline if it is kept. */
+usec_t overload_deadline(const struct request *r);
 
 /* Blocks another node's link, and returns true, while its command's copy would overflow the queue
  * of a replica. The windows of many senders add up, and releases up to 0.4.0 have none. */

@@ -47,6 +47,7 @@ struct peer_server {
     unsigned             executed;  /* commands of the frame at the front of the input */
     size_t               allowance; /* bytes of long values that its replies may still have */
     usec_t               heard;  /* time of the last read; all input is at least that old */
+    usec_t               waited; /* when it was last blocked by overload */
     usec_t               late_until; /* input up to then may have been held up on its way */
 };
 
@@ -200,7 +201,8 @@ serve_admitted(struct peer_answers *a, struct command *c, const struct served *e
     struct client *d = a->d;
     struct peer_server *s = d->serve;
 
-    if (frame_has_expired(d->worker, a->asked, s->heard) ||
+    if ((frame_has_expired(d->worker, a->asked, s->heard) &&
+         (overload_may_refuse(c) || frame_has_expired(d->worker, a->asked, s->waited))) ||
         (__builtin_expect(a->asked->first != 0, 0) && c->request != 0 &&
          admission.verdict == ADMIT_RUN &&
          retry_order_is_overtaken(d->worker, c, d->in.rest, s->executed))) {
@@ -210,6 +212,7 @@ serve_admitted(struct peer_answers *a, struct command *c, const struct served *e
     if (admission.verdict == ADMIT_RUN &&
         __builtin_expect(d->worker->now - d->worker->peers->crowded_at < USEC_PER_SEC, 0) &&
         overload_blocks_peer(d, c)) {
+        s->waited = d->worker->now;
         return false;
     }
     if (__builtin_expect(d->worker->flash != NULL, 0) && route_has_key(c)) {

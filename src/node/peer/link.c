@@ -100,6 +100,12 @@ link_check_stall(const struct link *l)
 }
 
 bool
+link_is_congested(const struct link *l)
+{
+    return l->peers->worker->now < l->congested_until && !l->is_gone;
+}
+
+bool
 link_sets_pace(const struct link *l, const struct view_node *n)
 {
     return l->state == LINK_UP && !n->is_demoted && !link_check_stall(l);
@@ -531,6 +537,7 @@ link_up(struct link *l, uint64_t nonce, usec_t now)
 void
 link_refused(struct link *l)
 {
+    l->congested_until = 0;
     l->news_refused |= l->state == LINK_DIALING && l->route.relay == 0;
 }
 

@@ -40,6 +40,8 @@
 #define LINK_RENEWALS_MAX 2 /* deadline extensions for a slow but responding node */
 #define LINK_SILENCE    (100 * USEC_PER_MSEC) /* without input while replies are due: report it */
 #define LINK_STALL      (400 * USEC_PER_MSEC) /* without progress: a pause or fault, no overload */
+#define LINK_LATE       (200 * USEC_PER_MSEC) /* TCP's shortest retransmission timeout */
+#define LINK_CONGESTED_FOR (10 * USEC_PER_SEC)
 
 struct held_wait;
 struct client;
@@ -166,6 +168,7 @@ struct link {
     usec_t                 heard;      /* time of the last input; see link_ping_answered() */
     usec_t                 awaited;    /* since when replies are due, or the last report of it */
     usec_t                 moved_at;   /* of the last input or sent chunk, or when it got work */
+    usec_t                 congested_until; /* see link_is_congested() */
     usec_t                 parts_at;   /* time of the last reply chunk */
     usec_t                 pinged;     /* time of the unanswered ping; 0: none */
     usec_t                 reported;   /* a gateway's last ping: link_gateway.h */
@@ -241,6 +244,18 @@ link_is_crowded(const struct link *l)
 {
     return l->out.unsent + l->bulk.bytes > LINK_QUEUE_MAX / 4 * 3;
 }
+
+/* Notes that the peer was heard while a reply had been due since then. */
+static inline void
+link_note_delay(struct link *l, usec_t since, usec_t heard)
+{
+    if (heard - since >= LINK_LATE) {
+        l->congested_until = heard + LINK_CONGESTED_FOR;
+    }
+}
+/* True if the peer has lately answered late. Timeouts then mean overload, because a node that is
+ * dead, frozen or cut off does not answer at all. */
+bool link_is_congested(const struct link *l);
 
 /* True if writes at level one are to slow down for the link's node, n. They do not for one that
  * stands still, is unreachable or is demoted. */

@@ -46,7 +46,10 @@ static void
 link_hear(struct link *l, const struct peer_frame *f, usec_t now)
 {
     if (f->type != PEER_VIEW) {
-        (void)link_check_stall(l);
+        if (l->first && now - l->moved_at >= LINK_LATE) {
+            (void)link_check_stall(l);
+            link_note_delay(l, l->moved_at, now);
+        }
         l->heard = l->moved_at = now;
         l->news_good = true;
     }

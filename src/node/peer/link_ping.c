@@ -200,6 +200,7 @@ link_ping_answered(struct link *l, const struct peer_frame *f, struct slice body
         return true;
     }
     link_pace_answered(l, &pong, now);
+    link_note_delay(l, l->pinged, now);
     link_stats_set(l->row, PEER_ROW_REPORT_ACKED, l->pinged - pong.lag_ms * USEC_PER_MSEC);
     l->pinged = 0;
     if (l->peers->worker->view->is_gateway) {

@@ -424,6 +424,7 @@ turns_step(struct peers *p, usec_t now)
     blocked_end_all(w, BLOCKED_LINK);
     if (w->fair.first && now - p->expired_at >= TURNS_LOOK) {
         p->expired_at = now;
+        atomic_store_explicit(&w->node->overload.waited_at, now, memory_order_relaxed);
         fair_queue_expire(w, is_stalled ? SETTINGS_LIVE(w->node->settings->cluster.peer_timeout)
                                         : link_timeout(w));
     }

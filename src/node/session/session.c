@@ -504,6 +504,9 @@ session_rx_space(struct session *s)
             if (!room.iov_base) {
                 client_fail(d, M_READ_BUF_OOM);
                 dispatch_reap(d);
+            } else if (__builtin_expect(session_is_rationed(s), 0) &&
+                       d->in.rest.len < SESSION_KEEP_ALWAYS) {
+                room.iov_len = SESSION_KEEP_ALWAYS - d->in.rest.len;
             } else if (s->expects_value && !d->pending) {
                 s->expects_value = false;
                 room.iov_len = room.iov_len < HEAD_BYTES ? room.iov_len : HEAD_BYTES;
@@ -585,7 +588,8 @@ bool
 session_survives_reset(struct session *s)
 {
     struct client *d = &s->client_state;
-    bool is_held = d->worker->view && (d->work || d->blocked != BLOCKED_NONE);
+    bool is_held = d->worker->view && (d->work || d->blocked != BLOCKED_NONE ||
+                                       client_find_deferred(d, DEFERRED_FORWARD));
     struct iovec next;
 
     if (d->serve || d->watcher || d->dump || !(d->is_gone || d->behind_since != 0 || is_held)) {

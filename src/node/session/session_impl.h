@@ -58,14 +58,26 @@ session_has_changed(const struct session *s)
            (d->out.reserved | s->promised) != 0;
 }
 
+/* True while only short requests are read, because commands that wait for their turn fill the
+ * buffers. Those cannot be refused, and at the end of the budget they would be lost. */
+static inline bool
+session_is_rationed(const struct session *s)
+{
+    const struct worker *w = s->client_state.worker;
+
+    return w->buffers.level >= BUFFER_CRITICAL && w->fair.first && !s->client_state.serve &&
+           !s->client_state.is_datagram;
+}
+
 /* True if its request is too long to grow while buffers are scarce. */
 static inline bool
 session_must_wait(const struct session *s)
 {
     const struct client *d = &s->client_state;
 
-    return d->in.rest.len > SESSION_REQUEST_LONG && d->worker->buffers.level != BUFFER_AMPLE &&
-           !s->has_claim && !d->serve;
+    return d->in.rest.len >= SESSION_KEEP_ALWAYS && d->worker->buffers.level != BUFFER_AMPLE &&
+           (session_is_rationed(s) ||
+            (d->in.rest.len > SESSION_REQUEST_LONG && !s->has_claim && !d->serve));
 }
 
 /* True if the session may not get more memory. Other nodes have small limits of their own. */

@@ -8,6 +8,7 @@
 
 /* Memory is scarce when unsent replies pin more than this part of the cache. */
 #define PINNED_PART 16u
+#define WAKES_MAX   16u /* at once under overload, where each client will keep what it reads */
 
 /* Updates the gauges and the budget after a buffer's size has changed. */
 static void
@@ -63,9 +64,12 @@ session_memory_poll(struct worker *w)
 {
     struct client *client;
 
-    while ((client = worker_first_blocked(w, BLOCKED_BUFFER)) != NULL) {
+    for (unsigned woken = 0; (client = worker_first_blocked(w, BLOCKED_BUFFER)) != NULL; woken++) {
         struct session *s = session_of(client);
 
+        if (session_is_rationed(s) || (w->fair.first && woken == WAKES_MAX)) {
+            return;
+        }
         if (session_must_wait(s)) {
             s->has_claim = buffer_budget_claim(&w->node->buffers, s);
             if (!s->has_claim) {

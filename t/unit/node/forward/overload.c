@@ -11,6 +11,7 @@
 #define OVERLOADED "SERVER_ERROR the cache is overloaded; not executed\r\n"
 #define VALUE      4000
 #define CROWD      40u
+#define MANY       1600u
 
 static struct mesh mesh;
 static struct drive bulk, other, crowd[CROWD]; /* clients of node 0 */
@@ -257,6 +258,105 @@ Test(overload, wait_for_a_silent_primary_ends_after_peer_timeout)
     cr_expect(not(waits(&other)));
 }
 
+/* Lets node 1 answer late once, and then holds back what node 0 sends. */
+static void
+congest(void)
+{
+    mesh.deaf[0][1] = true;
+    SAY(&bulk, "get %s\r\n", remote);
+    mesh_wait(&mesh, LINK_LATE);
+    release();
+    mesh.deaf[0][1] = true;
+}
+
+/* Waits for four timeouts, in which the link reconnects and its circuit breaker opens. */
+static void
+time_out(void)
+{
+    for (unsigned i = 0; i < 16; i++) {
+        SAY(&crowd[i], "touch %s 0\r\n", remote);
+        mesh_wait(&mesh, 250 * USEC_PER_MSEC);
+        if (i % 8 == 3) {
+            mesh_break(&mesh, 0, 1);
+        }
+    }
+}
+
+Test(overload, deletes_and_quiet_writes_outlast_the_timeouts_of_a_congested_link)
+{
+    begin("replicas=1");
+    warm_up(&other, second);
+    SAY(&other, "set %s 0 0 1\r\n0\r\n", second);
+    mesh_pump(&mesh);
+    congest();
+    SAY(&other, "delete %s\r\nadd %s 0 0 1 noreply\r\n1\r\n", second, second);
+    cr_expect(session_survives_reset(other.session));
+    time_out();
+    cr_assert(eq(int, mesh.wire[0][1].link->breaker.state != BREAKER_CLOSED, true));
+    SAY(&crowd[20], "append %s 0 0 1 noreply\r\n2\r\n", second);
+    time_out();
+    release();
+    for (unsigned i = 0; i < 30; i++) { /* until the circuit breaker has closed */
+        mesh_wait(&mesh, 250 * USEC_PER_MSEC);
+    }
+    SAY(&crowd[21], "mg %s v\r\n", second);
+    mesh_pump(&mesh);
+    cr_expect(has_got(&crowd[21], "VA 2\r\n12\r\n"));
+}
+
+Test(overload, delete_fails_if_its_primary_does_not_answer_at_all)
+{
+    begin("replicas=1");
+    mesh.deaf[0][1] = true;
+    SAY(&other, "delete %s\r\n", second);
+    mesh_wait(&mesh, USEC_PER_SEC);
+    cr_expect(has_got(&other, "SERVER_ERROR the owner of the key did not answer in time\r\n"));
+}
+
+Test(overload, delete_fails_once_a_congested_link_has_long_been_silent)
+{
+    begin("replicas=1");
+    congest();
+    SAY(&other, "delete %s\r\n", second);
+    mesh.cut[0][1] = true;
+    mesh_break(&mesh, 0, 1);
+    for (usec_t t = 0; t < LINK_CONGESTED_FOR + USEC_PER_SEC; t += USEC_PER_SEC / 2) {
+        cr_expect(other.got.len == 0 || t >= LINK_CONGESTED_FOR);
+        mesh_wait(&mesh, USEC_PER_SEC / 2);
+    }
+    cr_expect(other.got.len > 12 && memcmp(other.got.ptr, "SERVER_ERROR", 12) == 0);
+}
+
+Test(overload, quiet_writes_that_fill_the_buffers_close_no_client)
+{
+    static struct drive many[MANY];
+    static char request[41000];
+    size_t size = 0, sent[MANY];
+
+    begin("replicas=1");
+    (void)fill(&bulk, remote);
+    for (unsigned i = 0; i < 10; i++) {
+        size += (size_t)sprintf(request + size, "set %s 0 0 %d noreply\r\n%*d\r\n%s", remote, VALUE,
+                                VALUE, 1, i == 9 ? "mn\r\n" : "");
+    }
+    for (unsigned i = 0; i < MANY; i++) {
+        mesh_client(&mesh, 0, &many[i]);
+        sent[i] = drive_turn(&many[i], request, size, DRIVE_ALL, DRIVE_ALL);
+    }
+    cr_expect(eq(int, mesh.node[0].worker->buffers.level, BUFFER_CRITICAL));
+    SAY(&other, "get %s\r\n", local);
+    cr_expect(has_got(&other, "END\r\n"), "a short request is still read");
+    release();
+    for (unsigned i = 0; i < MANY; i++) {
+        cr_assert(many[i].session != NULL);
+        session_poll(mesh.node[0].worker);
+        mesh_say(&mesh, &many[i], request + sent[i], size - sent[i], DRIVE_ALL);
+        cr_expect(has_got(&many[i], "MN\r\n"));
+        drive_fini(&many[i]);
+    }
+    cr_expect(zero(i64, drive_metric(&mesh.node[0], M_READ_BUF_OOM)));
+}
+
 static void
 tenant_set(struct drive *d, const char *name)
 {
@@ -294,6 +394,27 @@ Test(overload, tenant_with_one_connection_does_not_wait_for_all_those_of_another
     SAY(&other, "set %s 0 0 1\r\nx\r\n", second);
     cr_assert(waits(&other));
     cr_expect(lt(uint, turns_before_other(), 6));
+}
+
+Test(overload, tenant_that_has_had_less_passes_full_windows_until_it_has_caught_up)
+{
+    unsigned count = 0;
+
+    begin("replicas=1");
+    warm_up(&other, second);
+    (void)fill(&bulk, remote);
+    for (unsigned i = 0; i < CROWD; i++) {
+        SAY(&crowd[i], "set %s 0 0 %d\r\n%*d\r\n", remote, VALUE, VALUE, 1);
+    }
+    for (unsigned i = 0; i < 10; i++) { /* the turns of the large tenant */
+        mesh.wire[0][1].link->window[FLOW_WINDOW_WRITE].growth += VALUE + FLOW_WINDOW_COMMAND;
+        mesh_pump(&mesh);
+    }
+    tenant_set(&other, "small");
+    for (; count < 100 && !waits(&other); count++) {
+        SAY(&other, "set %s 0 0 %d\r\n%*d\r\n", second, VALUE, VALUE, 1);
+    }
+    cr_expect(epsilon_eq(dbl, count, 11, 2));
 }
 
 static nsec_t

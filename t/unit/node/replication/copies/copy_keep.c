@@ -26,9 +26,11 @@ follow(const char *zones, unsigned replicas, enum member_state gone, bool is_sup
                                                   .placement = RING_NATIVE,
                                                   .replicas = (uint8_t)replicas });
     for (unsigned i = 0; zones[i] != '\0'; i++) {
-        struct ring_entry op = {
-            .kind = RING_ENTRY_MEMBER, .node = i * id_step + 1, .state = RING_UP, .stamp = 1, .weight = 1
-        };
+        struct ring_entry op = { .kind = RING_ENTRY_MEMBER,
+                                 .node = i * id_step + 1,
+                                 .state = RING_UP,
+                                 .stamp = 1,
+                                 .weight = 1 };
 
         member[i].info = (struct member_info){ .id = op.node, .weight = 1 };
         member[i].info.zone[0] = op.zone[0] = (char)(zones[i] == 's' ? 'a' : zones[i] | 0x20);
