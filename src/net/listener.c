@@ -14,6 +14,8 @@
 
 /* Per loop iteration, so that a connection storm cannot starve other work. */
 #define LISTENER_ACCEPTS_MAX 64
+#define SHORT_BACKLOG        8
+#define LATE_MS              50u
 
 static void
 listener_on_event(struct ev_loop *ev, struct ev_io *w, int events)
@@ -40,6 +42,50 @@ listener_on_event(struct ev_loop *ev, struct ev_io *w, int events)
         }
         /* The client closed while in the backlog (ECONNABORTED or similar); continue. */
     }
+}
+
+static void
+listener_set_backlog(struct listener *l, int backlog)
+{
+    (void)listen(l->io.fd, backlog < l->usual_backlog ? backlog : l->usual_backlog);
+    l->backlog = backlog;
+    if (backlog < l->usual_backlog) {
+        l->regrow.repeat = backlog == SHORT_BACKLOG ? LISTENER_SHED_SECONDS : 1;
+        ev_timer_again(l->loop->ev, &l->regrow);
+    } else {
+        ev_timer_stop(l->loop->ev, &l->regrow);
+        l->backlog = l->usual_backlog = 0;
+    }
+}
+
+static void
+listener_on_regrow(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    struct listener *l = w->data;
+
+    (void)ev;
+    (void)events;
+    listener_set_backlog(l, 2 * l->backlog);
+}
+
+bool
+listener_shed(struct listener *l, int fd)
+{
+    struct tcp_info info = { 0 };
+    socklen_t len = sizeof info;
+
+    /* Nothing has been sent since the handshake. */
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0 ||
+        info.tcpi_last_data_sent < LATE_MS) {
+        return false;
+    }
+    if (l->usual_backlog == 0 && getsockopt(l->io.fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0) {
+        l->usual_backlog = (int)info.tcpi_sacked; /* it may be that of a service manager */
+    }
+    if (l->usual_backlog > 0) {
+        listener_set_backlog(l, SHORT_BACKLOG);
+    }
+    return true;
 }
 
 /* Sets the options that must precede bind(). */
@@ -108,7 +154,9 @@ listener_adopt(struct listener *l, int fd, struct err_detail *d)
         memcpy(l->path, ((struct sockaddr_un *)&l->local)->sun_path, sizeof l->path - 1);
     }
     ev_io_init(&l->io, listener_on_event, fd, EV_READ);
-    l->io.data = l;
+    ev_timer_init(&l->regrow, listener_on_regrow, 1., 1.);
+    l->io.data = l->regrow.data = l;
+    l->backlog = l->usual_backlog = 0;
     l->loop = NULL;
     l->is_open = true;
     return ERR_OK;
@@ -239,6 +287,9 @@ listener_close(struct listener *l)
         return;
     }
     listener_pause(l);
+    if (l->usual_backlog > 0) { /* another process may inherit the socket */
+        listener_set_backlog(l, l->usual_backlog);
+    }
     (void)close(l->io.fd);
     l->is_open = false;
     l->loop = NULL;

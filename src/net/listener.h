@@ -14,6 +14,8 @@
  * client that stops reading pins several MiB.  It has no measurable cost. */
 #define LISTENER_UNSENT_MAX (256 << 10)
 
+#define LISTENER_SHED_SECONDS 10
+
 struct listener;
 
 struct listener_ops {
@@ -27,6 +29,8 @@ struct listener_ops {
 /* Zeroed: closed. */
 struct listener {
     struct ev_io               io;
+    struct ev_timer            regrow;
+    int                        backlog, usual_backlog; /* while it is shortened; else 0 */
     bool                       is_open;
     struct loop               *loop; /* NULL until started */
     const struct listener_ops *ops;
@@ -54,5 +58,9 @@ void listener_start(struct listener *l, struct loop *loop, const struct listener
 /* Connections wait in the kernel's backlog until listener_resume(). */
 void listener_pause(struct listener *l);
 void listener_resume(struct listener *l);
+/* Shortens the backlog and returns true if fd, just accepted by TCP, has waited long in it.  The
+ * kernel then ignores further clients at no cost, instead of queueing them until they give up.
+ * After LISTENER_SHED_SECONDS the backlog doubles each second, up to its usual length. */
+bool listener_shed(struct listener *l, int fd);
 /* Closes the socket; a Unix socket's file stays, as in memcached.  No-op if closed. */
 void listener_close(struct listener *l);

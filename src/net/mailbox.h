@@ -33,5 +33,12 @@ void mailbox_fini(struct mailbox *m);
 
 /* Sends; message is not NULL.  False: the ring is full, nothing was sent.  Sender's thread. */
 MUST_CHECK bool mailbox_put(struct mailbox *m, void *message);
+/* Returns how many messages the receiver has not taken.  Sender's thread. */
+static inline size_t
+mailbox_count(const struct mailbox *m)
+{
+    return atomic_load_explicit(&m->tail, memory_order_relaxed) -
+           atomic_load_explicit(&m->head, memory_order_relaxed);
+}
 /* The oldest message, or NULL.  Receiver's thread. */
 void *mailbox_take(struct mailbox *m);

@@ -1,5 +1,6 @@
 """Loads that are more than a throttled cluster can take."""
 
+import collections
 import contextlib
 import os
 import socket
@@ -58,3 +59,30 @@ def writers(server, count, timeout=None):
         over.set()
         for client in clients:
             client.join()
+
+
+@contextlib.contextmanager
+def storm(server):
+    """Opens 1,000 connections a second with costly commands, and gives them up after 0.3 s."""
+    over, socks = threading.Event(), collections.deque()
+
+    def run():
+        while not over.wait(0.01):
+            for _ in range(10):
+                socks.append(socket.socket())
+                socks[-1].setblocking(False)
+                with contextlib.suppress(OSError):
+                    socks[-1].connect_ex((server.host, server.port))
+                    socks[-1].send(b"stats settings\r\n" * 20)
+            while len(socks) > 300:
+                socks.popleft().close()
+
+    thread = threading.Thread(target=run)
+    thread.start()
+    try:
+        yield
+    finally:
+        over.set()
+        thread.join()
+        for sock in socks:
+            sock.close()

@@ -95,9 +95,35 @@ def deletes_outlast_their_connection():
                    name + ": and all deletes")
 
 
+def quiet_writes_of_closed_clients_outlast_max_connections():
+    with slow_cluster("-c", "100") as (c, gateway), c.conn() as direct:
+        with gateway.conn() as conn:
+            poll(lambda: conn.set(b"k", b"v") == STORED)
+        keys = [b"page:%d" % n for n in range(600)]
+        for key in keys:
+            with gateway.socket() as sock:
+                sock.sendall(b"set %s 0 0 30000 noreply\r\n%s\r\n" % (key, overloading.VALUE))
+        tap.ok(poll(lambda: all(map(direct.get, reversed(keys)))), "all values are stored")
+        with gateway.conn() as conn:
+            tap.ok(int(conn.stats()["listen_disabled_num"]) > 0, "the limit was reached")
+
+
+def storm_of_connections_is_reported_and_ends():
+    with Cluster(1, "-t", "1") as c, c.conn() as conn:
+        def is_reported():
+            return b"connection_storm" in conn.ask(b"stats findings\r\n", b"END\r\n")
+
+        with c.throttled(0, stopped=0.1, running=0.002), overloading.storm(c.node(0)):
+            tap.ok(poll(is_reported), "the node reports it")
+        tap.ok(poll(lambda: not is_reported()), "the finding ends")
+        tap.is_(c.node(0).once(b"mn\r\n"), b"MN\r\n", "a new client is served")
+
+
 if __name__ == "__main__":
     program_exists()
     if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "nft", "tc"))):
         tap.skip_all("needs root, ip, nft and tc")
     tap.run([bulk_writer_is_slowed_and_fails_no_lock,
-             clients_that_give_up_are_refused_until_they_stop, deletes_outlast_their_connection])
+             clients_that_give_up_are_refused_until_they_stop, deletes_outlast_their_connection,
+             quiet_writes_of_closed_clients_outlast_max_connections,
+             storm_of_connections_is_reported_and_ends])

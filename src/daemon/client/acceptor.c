@@ -8,6 +8,7 @@
 #include "daemon/os/systemd.h"
 #include "net/listen_addr.h"
 #include "node/core/node.h"
+#include "node/core/overload_log.h"
 #include "node/stats/watch.h"
 
 #include <errno.h>
@@ -52,12 +53,27 @@ acceptor_is_full(const struct acceptor *acceptor)
            SETTINGS_LIVE(acceptor->node->settings->net.max_connections);
 }
 
+/* True if clients above the limit are refused. Under overload they wait in the backlog: the limit
+ * is then reached by clients that write and close at once, and those would never see the error. */
+static bool
+acceptor_refuses(const struct acceptor *acceptor)
+{
+    return acceptor->node->settings->net.maxconns_fast &&
+           !overload_log_holds_clients(acceptor->node, clock_now());
+}
+
+static bool
+acceptor_must_wait(const struct acceptor *acceptor)
+{
+    return acceptor_is_full(acceptor) && !acceptor_refuses(acceptor);
+}
+
 void
 acceptor_resume(struct acceptor *acceptor)
 {
     bool moved = atomic_load(&acceptor->left) != acceptor->left_before || acceptor->retry_due;
 
-    if (!atomic_load(&acceptor->paused) || !moved || acceptor_is_full(acceptor)) {
+    if (!atomic_load(&acceptor->paused) || !moved || acceptor_must_wait(acceptor)) {
         return;
     }
     acceptor->retry_due = false;
@@ -143,7 +159,11 @@ acceptor_on_accepted(void *arg, struct listener *l, int fd, const struct sockadd
     unsigned queue;
 
     acceptor->starved = false;
-    if (n->settings->net.maxconns_fast && acceptor_is_full(acceptor)) {
+    /* Clients that wait too long reconnect, and that alone can keep the workers busy. */
+    if (worker_threads_are_behind(acceptor->workers, now) && listener_shed(l, fd)) {
+        atomic_store(&n->overload.shed_until, now + LISTENER_SHED_SECONDS * USEC_PER_SEC);
+    }
+    if (acceptor_is_full(acceptor) && acceptor_refuses(acceptor)) {
         acceptor_refuse(acceptor, l, fd);
         return;
     }
@@ -180,8 +200,9 @@ acceptor_on_accepted(void *arg, struct listener *l, int fd, const struct sockadd
     }
     /* In this order, a concurrent close is either seen here or wakes the loop. */
     acceptor->left_before = atomic_load(&acceptor->left);
-    if (!n->settings->net.maxconns_fast && acceptor_is_full(acceptor)) {
+    if (acceptor_must_wait(acceptor)) {
         acceptor_pause(acceptor);
+        ev_timer_again(acceptor->loop->ev, &acceptor->retry);
         if (!acceptor_is_full(acceptor)) {
             loop_wake(acceptor->loop);
         }

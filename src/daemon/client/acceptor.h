@@ -2,7 +2,8 @@
  * acceptor.h - opens the client listeners, accepts connections and enforces the connection limit.
  *
  * Above the limit (-c), a new client is rejected with an error (maxconns_fast) or waits in the
- * listen backlog until a connection closes.  Clients also wait when descriptors run out.
+ * listen backlog until a connection closes.  Clients also wait when descriptors run out, and
+ * under overload.
  *
  * Main thread, except acceptor_client_closed().  Tested in t/system/limits.py.
  */
@@ -37,7 +38,7 @@ struct acceptor {
     enum listen_addr_tls   tls[ACCEPTOR_LISTENERS_MAX]; /* LISTEN_ADDR_TLS_OFF: plain */
     size_t                 count;
     struct systemd_sockets held;        /* during acceptor_open(): see held_sockets.h */
-    struct ev_timer        retry;       /* after the system ran out of resources */
+    struct ev_timer        retry;       /* while paused */
     struct napi            napi;        /* -N: maps network queues to workers */
     bool                   retry_due;
     bool                   has_users; /* passwords without TLS have been warned of */

@@ -48,11 +48,15 @@
 /* Request from the main thread. */
 enum thread_req { THREAD_REQ_SERVE, THREAD_REQ_DRAIN };
 
+#define BEHIND_CLIENTS 16u
+#define BEHIND_TIME    (150 * USEC_PER_MSEC) /* exceeds the period of a CPU quota */
+
 struct thread {
     struct worker_threads *all;
     struct worker         *worker;
     struct loop            loop;
     struct mailbox         mailbox;
+    usec_t                 posted_at; /* of the oldest client in it; the main thread's */
     struct relay           relay; /* for other nodes */
     struct client_conns    clients;
     struct link_io         links; /* to the other nodes */
@@ -520,6 +524,9 @@ bool
 worker_threads_assign_to(struct worker_threads *w, unsigned index, struct client_conn **c)
 {
     assert(index < w->config.count);
+    if (mailbox_count(&w->thread[index].mailbox) == 0) {
+        w->thread[index].posted_at = clock_now();
+    }
     if (!mailbox_put(&w->thread[index].mailbox, *c)) {
         return false;
     }
@@ -543,6 +550,14 @@ worker_threads_assign(struct worker_threads *w, struct client_conn **c)
     }
     w->next = (w->next + 1) % w->config.count;
     return true;
+}
+
+bool
+worker_threads_are_behind(const struct worker_threads *w, usec_t now)
+{
+    const struct thread *t = &w->thread[w->next];
+
+    return mailbox_count(&t->mailbox) >= BEHIND_CLIENTS && now - t->posted_at >= BEHIND_TIME;
 }
 
 void

@@ -51,7 +51,9 @@ MUST_CHECK err_t worker_threads_start(const struct worker_threads_config *config
 /* Hands a client to a worker, round robin.  Takes ownership of *c on success.  Returns false if
  * that worker's mailbox is full. */
 MUST_CHECK bool worker_threads_assign(struct worker_threads *w, struct client_conn **c);
-/* The same for a specific worker. */
+/* True if many clients have long been waiting for the worker that gets the next one. */
+bool worker_threads_are_behind(const struct worker_threads *w, usec_t now);
+/* Hands a client to a specific worker. */
 MUST_CHECK bool worker_threads_assign_to(struct worker_threads *w, unsigned index,
                                          struct client_conn **c);
 /* Has a worker relay a connection to a member (daemon/peer/relay.h).  Takes ownership of fd. */

@@ -58,3 +58,11 @@ overload_log_add(const struct client *client, uint32_t bytes, node_id node, bool
         v->lead /= 2; /* so that the next client takes over soon */
     }
 }
+
+bool
+overload_log_holds_clients(const struct node *n, usec_t now)
+{
+    usec_t at = atomic_load_explicit(&n->overload.waited_at, memory_order_relaxed);
+
+    return (at != 0 && now - at < OVERLOAD_LOG_GAP) || now < atomic_load(&n->overload.shed_until);
+}

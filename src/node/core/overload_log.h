@@ -14,3 +14,6 @@
 /* Notes a command of so many bytes that is late or refused because of that node. */
 void overload_log_add(const struct client *client, uint32_t bytes, node_id node, bool is_replica,
                       bool is_refused);
+
+/* True if clients have just waited for their turns, or for a worker. Any thread. */
+bool overload_log_holds_clients(const struct node *n, usec_t now);

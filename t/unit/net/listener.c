@@ -116,6 +116,41 @@ Test(listener, accepted_sockets_inherit_their_options)
     close(client);
 }
 
+static unsigned
+backlog(int fd)
+{
+    struct tcp_info info = { 0 };
+    socklen_t len = sizeof info;
+
+    cr_assert(zero(int, getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len)));
+    return info.tcpi_sacked;
+}
+
+Test(listener, backlog_is_short_after_a_late_connection_until_it_regrows_or_closes)
+{
+    open_tcp();
+    cr_assert(zero(int, listen(listener_fd(&listener), 50)));
+    listener_start(&listener, &loop, &ops, &loop);
+    int client = connect_tcp(), inherited = dup(listener_fd(&listener));
+
+    turn();
+    cr_assert(eq(int, accepted_count, 1));
+    while (!listener_shed(&listener, accepted[0])) {
+        cr_assert(eq(uint, backlog(inherited), 50));
+        usleep(1000);
+    }
+    for (unsigned expected = 8; expected < 50; expected *= 2) {
+        cr_expect(eq(uint, backlog(inherited), expected));
+        ev_invoke(loop.ev, &listener.regrow, EV_TIMER);
+    }
+    cr_expect(eq(uint, backlog(inherited), 50));
+    cr_expect(listener_shed(&listener, accepted[0]));
+    listener_close(&listener);
+    cr_expect(eq(uint, backlog(inherited), 50));
+    close(inherited);
+    close(client);
+}
+
 /* A paused listener leaves connections in the backlog; they are there when it resumes. */
 Test(listener, a_pause_keeps_connections_waiting)
 {
