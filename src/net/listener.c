@@ -44,6 +44,17 @@ listener_on_event(struct ev_loop *ev, struct ev_io *w, int events)
     }
 }
 
+/* Returns the backlog, which a service manager may have set, or 0 for a Unix socket. */
+static int
+backlog_of(const struct listener *l)
+{
+    struct tcp_info info = { 0 };
+    socklen_t len = sizeof info;
+
+    (void)getsockopt(l->io.fd, IPPROTO_TCP, TCP_INFO, &info, &len);
+    return (int)info.tcpi_sacked;
+}
+
 static void
 listener_set_backlog(struct listener *l, int backlog)
 {
@@ -68,6 +79,14 @@ listener_on_regrow(struct ev_loop *ev, struct ev_timer *w, int events)
     listener_set_backlog(l, 2 * l->backlog);
 }
 
+void
+listener_recover(struct listener *l, int backlog)
+{
+    if (backlog_of(l) == SHORT_BACKLOG) {
+        (void)listen(l->io.fd, backlog);
+    }
+}
+
 bool
 listener_shed(struct listener *l, int fd)
 {
@@ -79,9 +98,7 @@ listener_shed(struct listener *l, int fd)
         info.tcpi_last_data_sent < LATE_MS) {
         return false;
     }
-    if (l->usual_backlog == 0 && getsockopt(l->io.fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0) {
-        l->usual_backlog = (int)info.tcpi_sacked; /* it may be that of a service manager */
-    }
+    l->usual_backlog = l->usual_backlog > 0 ? l->usual_backlog : backlog_of(l);
     if (l->usual_backlog > 0) {
         listener_set_backlog(l, SHORT_BACKLOG);
     }

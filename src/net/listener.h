@@ -62,5 +62,7 @@ void listener_resume(struct listener *l);
  * kernel then ignores further clients at no cost, instead of queueing them until they give up.
  * After LISTENER_SHED_SECONDS the backlog doubles each second, up to its usual length. */
 bool listener_shed(struct listener *l, int fd);
+/* Gives an adopted socket this backlog if a process has crashed while it was shortened. */
+void listener_recover(struct listener *l, int backlog);
 /* Closes the socket; a Unix socket's file stays, as in memcached.  No-op if closed. */
 void listener_close(struct listener *l);

@@ -487,6 +487,17 @@ step(struct fuzz *f)
     links_send(f);
 }
 
+static bool
+is_congested(struct peers *p)
+{
+    bool is = false;
+
+    for (const struct link *l = peers_next(p, NULL); l; l = l->next) {
+        is = is || (l->first && link_is_congested(l));
+    }
+    return is;
+}
+
 /* The peers stop replying: every pending request fails, and its client continues. */
 static void
 settle(struct fuzz *f)
@@ -494,7 +505,8 @@ settle(struct fuzz *f)
     struct peers *p = f->mesh.node[0].worker->peers;
 
     f->slow = DRIVE_ALL;
-    for (unsigned i = 0; i < 40; i++) {
+    for (unsigned i = 0, kept = 0; i < 40; i++) {
+        i = is_congested(p) && kept++ < 200 ? 0 : i; /* overload.h keeps deletes for so long */
         step_time(f, 300 * USEC_PER_MSEC);
         for (unsigned k = 0; k < CLIENTS; k++) {
             (void)drive_turn(&f->client[k], "", 0, DRIVE_ALL, DRIVE_ALL);

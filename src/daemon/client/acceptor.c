@@ -448,6 +448,8 @@ acceptor_adopt(struct acceptor *acceptor, const struct systemd_sockets *given, s
         if (e) {
             return err_set(d, e, "cannot use a socket of the service manager: %.180s", why.text);
         }
+        listener_recover(&acceptor->listener[acceptor->count],
+                         (int)acceptor->node->settings->net.backlog);
         e = acceptor_keep(acceptor, accepts_of(acceptor->node->settings, LISTEN_ADDR_PROTO_UNSAID),
                           LISTEN_ADDR_TLS_UNSAID, d);
         if (e) {

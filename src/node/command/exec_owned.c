@@ -45,6 +45,24 @@ quiet_reply_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
     return replica_wait_hold(x, c, r, &to);
 }
 
+/* Handles a command that a congested link has kept, and that may or may not have run. Its client
+ * may never hear of that, so a miss is safer than the old value. A lock stays: it may be another's. */
+static __attribute__((cold, noinline)) void
+retry_invalidate(struct exec_ctx *x, const struct command *c, usec_t tried_at)
+{
+    struct command delete = { .op = OP_DELETE, .key = c->key, .hash = c->hash };
+    bool replaces = c->op == OP_DELETE || c->op == OP_META_DELETE ||
+                    (c->quiet && (c->op == OP_SET || (c->op == OP_META_SET && (c->meta.has & META_BIT('M')) == 0)));
+    struct reply r = { 0 };
+
+    if (replaces && c->cas == 0 && x->acks.level != WRITE_LEVEL_QUORUM &&
+        x->worker->now - tried_at >= PEER_KEPT_MS * USEC_PER_MSEC &&
+        !(x->worker->node->wal && wal_wait_reject(x->worker, &delete, &r))) {
+        x->request = 0;
+        execute(x, &delete, NULL, &r);
+    }
+}
+
 /* Returns false, with the reply in *r, if the command must not be executed. */
 static bool
 owned_check(struct exec_ctx *x, const struct command *c, const struct exec_origin *from,
@@ -68,6 +86,7 @@ owned_check(struct exec_ctx *x, const struct command *c, const struct exec_origi
         return false;
     }
     if (is_unsure && retry_may_repeat(x, c, tried_at)) {
+        retry_invalidate(x, c, tried_at);
         r->code = RPL_PEER_TIMEOUT;
         return false;
     }

@@ -81,6 +81,12 @@ group_find(const struct flow_window *f, uint32_t tenant)
     return g;
 }
 
+static _Atomic int64_t *
+served_of(const struct client *client)
+{
+    return &client->worker->node->overload.served[client_tenant(client) % FAIR_QUEUE_SHARES];
+}
+
 /* True if the client's tenant has had less than another, and none of its clients waits here. A
  * connection waits at one window at a time, while a tenant with many is served at all others. */
 static bool
@@ -88,21 +94,24 @@ may_catch_up(const struct client *client, const struct flow_window *f, uint32_t 
 {
     const struct fair_group *g;
 
-    return account_of(client)->served + bytes <= client->worker->fair.most_served &&
+    return *served_of(client) + bytes <= client->worker->node->overload.most_served &&
            f->waiters > 0 && f->flight < flow_window_size(f) + FLOW_WINDOW_USUAL &&
            ((g = group_find(f, client_tenant(client))) == NULL || g->first == NULL);
 }
 
+/* Workers may overwrite each other's counts, which is a little unfair at worst. */
 static void
 served_add(const struct client *client, uint32_t bytes)
 {
-    struct fair_queues *q = &client->worker->fair;
-    struct fair_queue_account *p = account_of(client);
-    int64_t least = q->most_served - ARREARS_MAX;
+    _Atomic int64_t *most = &client->worker->node->overload.most_served;
+    int64_t had = *served_of(client), least = *most - ARREARS_MAX;
+    int64_t has = (had > least ? had : least) + bytes;
 
-    p->used_at = client->worker->now;
-    p->served = (p->served > least ? p->served : least) + bytes;
-    q->most_served = p->served > q->most_served ? p->served : q->most_served;
+    account_of(client)->used_at = client->worker->now;
+    atomic_store_explicit(served_of(client), has, memory_order_relaxed);
+    if (has > *most) {
+        atomic_store_explicit(most, has, memory_order_relaxed);
+    }
 }
 
 /* A turn also counts at other windows, or a pipeline would send one command in each. */

@@ -3,7 +3,8 @@
  *
  * A client that finds no room is blocked, so TCP slows it down. Tenants get equal bytes, by deficit
  * round robin (Shreedhar and Varghese, 1995), and the connections of a tenant take turns.
- * A tenant that has had less at all windows together may overdraw them, until it has caught up.
+ * A tenant that has had less at the windows of all workers may overdraw them, until it has caught
+ * up.
  *
  * The node cannot see how long a client will wait: a bulk loader wants no error, and a web server
  * no late reply. So commands wait, until several clients of a tenant have closed their connections

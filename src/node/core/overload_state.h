@@ -8,14 +8,15 @@
 #include "types/cluster.h"
 
 /* The accounts of the tenants are a set-associative cache. */
-#define FAIR_QUEUE_SETS 16u
-#define FAIR_QUEUE_WAYS 8u
+#define FAIR_QUEUE_SETS   16u
+#define FAIR_QUEUE_WAYS   8u
+/* Two tenants with the same remainder of their hashes only take turns at each window. */
+#define FAIR_QUEUE_SHARES 1021u
 
 struct client;
 
-/* How long the clients of a tenant wait, and what they have had. */
+/* How long the clients of a tenant wait. */
 struct fair_queue_account {
-    int64_t served; /* bytes at all windows that were full */
     usec_t used_at; /* when it last met a full window */
     usec_t closed_at, until;
     uint32_t tenant;
@@ -32,7 +33,6 @@ struct fair_queues {
         struct fair_group *group;
     } turn;
     struct freelist spare_groups;
-    int64_t most_served;       /* of all tenants */
     usec_t stalled_at;         /* when a link last stood still, which is no overload */
     struct flow_window worker; /* the time that tenants have had in this loop iteration */
     uint32_t last_tenant;      /* that has run; 0: a connection without one */
@@ -52,8 +52,10 @@ struct overload_log {
     struct spin lock;
     struct overload_log_entry last;
     /* These need no lock. */
-    _Atomic usec_t waited_at;  /* when a client last waited for its turn */
-    _Atomic usec_t shed_until; /* the listeners admit few new clients until then */
+    _Atomic usec_t waited_at;                  /* when a client last waited for its turn */
+    _Atomic usec_t shed_until;                 /* the listeners admit few new clients until then */
+    _Atomic int64_t served[FAIR_QUEUE_SHARES]; /* bytes of a tenant, at all full windows */
+    _Atomic int64_t most_served;
 };
 
 /* One per worker. */

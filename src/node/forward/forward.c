@@ -282,6 +282,17 @@ forward_record_latency(const struct request *r, unsigned i)
 
 /* -- failing requests -------------------------------------------------------------------------- */
 
+static void
+joiners_fail(struct request *r, enum reply_code why)
+{
+    while (r->joiners) {
+        struct request *j = r->joiners;
+
+        r->joiners = j->join_next;
+        forward_fail(j, why); /* which has no joiners itself */
+    }
+}
+
 void
 forward_fail(struct request *r, enum reply_code why)
 {
@@ -291,12 +302,7 @@ forward_fail(struct request *r, enum reply_code why)
     if (d && r->held != 0) {
         forward_pull_fail_all(r, why);
     }
-    while (r->joiners) {
-        struct request *j = r->joiners;
-
-        r->joiners = j->join_next;
-        forward_fail(j, why); /* which has no joiners itself */
-    }
+    joiners_fail(r, why);
     for (unsigned i = 0; i < r->count && d; i++) {
         if ((r->begun >> i & 1) != 0 && r->slot[i]) {
             /* The value's header is already queued, so no error reply can follow. */
@@ -335,13 +341,13 @@ request_may_wait(struct request *r, usec_t now)
     }
     if (l->heard + time > now && r->renewals < LINK_RENEWALS_MAX && r->turned_away < 2) {
         r->renewals++;
-        link_note_delay(l, r->asked, l->heard);
         link_renew(l, r, l->heard + time);
         return true;
     }
     usec_t deadline = overload_deadline(r);
 
     if (deadline > now) {
+        joiners_fail(r, RPL_PEER_TIMEOUT);
         link_renew(l, r, deadline);
     }
     return deadline > now;

@@ -32,7 +32,7 @@ answer_failure(struct request *r, unsigned i, enum reply_code why)
 
 /* Makes `one` a request for the i-th command of r, with the same reserved reply. */
 static void
-forward_copy(struct request *one, const struct request *r, unsigned i)
+forward_copy(struct request *one, struct request *r, unsigned i)
 {
     struct frame_iter_walk k;
 
@@ -213,6 +213,11 @@ request_answered(struct link *l, struct request *r, unsigned answered)
     r->missing = (uint16_t)(r->missing - answered);
     link_stats_add(l->row, PEER_ROW_ANSWERED, answered);
     if (r->missing == 0) {
+        usec_t now = l->peers->worker->now;
+
+        if (__builtin_expect(now - r->asked >= LINK_LATE, 0) && r->awaited == 0 && !r->is_paused) {
+            link_note_delay(l, r->asked, now);
+        }
         link_take_off(l, r);
         forward_end(r);
     } else if (r->deferred.client) {

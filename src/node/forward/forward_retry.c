@@ -230,7 +230,7 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
         l = peers_at(w->peers, admission.node);
     }
     /* On a congested link all retries pass, so that those which overload.h keeps overtake none. */
-    if (!l || !((link_is_congested(l) && link_has_room(l, w)) || link_allow(l, w->now))) {
+    if (!l || !((link_is_congested(l) && link_is_in_bounds(l)) || link_allow(l, w->now))) {
         return peers_expect_failover(w->peers) ? RETRY_WAIT : RETRY_NO_NODE;
     }
     if ((r->item && r->is_unsure && !link_has_long_ids(l)) ||

@@ -5,7 +5,7 @@
 #include "node/peer/peers.h"
 #include "node/wal/wal_wait.h"
 
-#define KEEP_MAX (60 * USEC_PER_SEC) /* a frame can state an age of 65 s */
+#define KEEP_MAX (50 * USEC_PER_SEC) /* with PEER_KEPT_MS, the age that a frame can state */
 
 /* A Redis transaction, or a negative expiry time, may delete the key too. */
 bool
@@ -55,31 +55,52 @@ overload_admit(struct client *client, const struct command *c, uint16_t node)
     return OVERLOAD_WAIT;
 }
 
+/* Its window limits what such commands take of the buffer budget. */
 bool
 overload_keeps(const struct link *l, const struct command *c)
 {
-    return !overload_may_refuse(c) && link_is_congested(l) && link_has_room(l, l->peers->worker);
+    bool is_working = l->state == LINK_UP && l->breaker.state == BREAKER_CLOSED &&
+                      !link_has_room(l, l->peers->worker) && !link_check_stall(l);
+
+    return !overload_may_refuse(c) && (is_working || link_is_congested(l)) && link_is_in_bounds(l);
 }
 
-usec_t
-overload_deadline(const struct request *r)
+static bool
+request_must_run(const struct request *r)
 {
-    const struct worker *w = r->peers->worker;
-    usec_t later = w->now + SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
     struct frame_iter_walk k;
 
-    if (r->kind != REQUEST_COMMANDS || r->block == NULL || later <= r->deadline ||
-        w->now - r->asked >= KEEP_MAX || !link_is_congested(r->link)) {
-        return r->deadline;
-    }
     frame_iter_walk(&k, r);
     for (unsigned i = 0; i < r->count; i++) {
         frame_iter_next(&k);
         if (r->slot[i] != NULL && !overload_may_refuse(&k.c)) {
-            return later;
+            return true;
         }
     }
-    return r->deadline;
+    return false;
+}
+
+/* A retry of the kept request must see the commands that may have overtaken it: retry_order.h. */
+static bool
+request_follows_kept(const struct request *r)
+{
+    for (const struct deferred *d = r->deferred.client ? r->deferred.next : NULL; d; d = d->next) {
+        if (d->reason == DEFERRED_FORWARD && ((const struct request *)d)->is_kept) {
+            return true;
+        }
+    }
+    return false;
+}
+
+usec_t
+overload_deadline(struct request *r)
+{
+    const struct worker *w = r->peers->worker;
+    usec_t later = w->now + SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
+
+    r->is_kept = r->kind == REQUEST_COMMANDS && r->block != NULL && w->now - r->asked < KEEP_MAX &&
+                 link_is_congested(r->link) && (request_must_run(r) || request_follows_kept(r));
+    return r->is_kept && later > r->deadline ? later : r->deadline;
 }
 
 /* Two nodes that wait for each other read nothing, so a wait ends when the link stands still. */

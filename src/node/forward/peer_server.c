@@ -47,7 +47,6 @@ struct peer_server {
     unsigned             executed;  /* commands of the frame at the front of the input */
     size_t               allowance; /* bytes of long values that its replies may still have */
     usec_t               heard;  /* time of the last read; all input is at least that old */
-    usec_t               waited; /* when it was last blocked by overload */
     usec_t               late_until; /* input up to then may have been held up on its way */
 };
 
@@ -187,10 +186,13 @@ serve_parse(struct worker *w, const struct peer_frame *f, struct slice body,
     return body.len == 0;
 }
 
-static bool
-frame_has_expired(const struct worker *w, const struct peer_frame *f, usec_t heard)
+/* The sender keeps a command that must take effect, unless this node has been suspended. */
+static inline bool
+command_has_expired(const struct worker *w, const struct command *c, const struct peer_frame *f,
+                    usec_t heard)
 {
-    return w->now - heard > (usec_t)f->deadline_ms * USEC_PER_MSEC;
+    return w->now - heard > (usec_t)f->deadline_ms * USEC_PER_MSEC &&
+           (overload_may_refuse(c) || !w->peers || peers_awake_since(w->peers, w->now) > heard);
 }
 
 /* Answers or parks the next command of the frame. Returns false if the link has to wait. */
@@ -201,8 +203,7 @@ serve_admitted(struct peer_answers *a, struct command *c, const struct served *e
     struct client *d = a->d;
     struct peer_server *s = d->serve;
 
-    if ((frame_has_expired(d->worker, a->asked, s->heard) &&
-         (overload_may_refuse(c) || frame_has_expired(d->worker, a->asked, s->waited))) ||
+    if (command_has_expired(d->worker, c, a->asked, s->heard) ||
         (__builtin_expect(a->asked->first != 0, 0) && c->request != 0 &&
          admission.verdict == ADMIT_RUN &&
          retry_order_is_overtaken(d->worker, c, d->in.rest, s->executed))) {
@@ -212,7 +213,6 @@ serve_admitted(struct peer_answers *a, struct command *c, const struct served *e
     if (admission.verdict == ADMIT_RUN &&
         __builtin_expect(d->worker->now - d->worker->peers->crowded_at < USEC_PER_SEC, 0) &&
         overload_blocks_peer(d, c)) {
-        s->waited = d->worker->now;
         return false;
     }
     if (__builtin_expect(d->worker->flash != NULL, 0) && route_has_key(c)) {
@@ -273,7 +273,7 @@ serve_parked_command(struct client *d, const struct peer_parked_input *p)
     if (admission.verdict == ADMIT_BLOCK || !time_slice_admit(&d->worker->time_slice, c.op)) {
         return SERVE_FULL;
     }
-    if (frame_has_expired(d->worker, &from->frame, from->heard)) {
+    if (command_has_expired(d->worker, &c, &from->frame, from->heard)) {
         peer_answers_refuse(&a, from->index, PEER_EXPIRED, 0);
     } else if (admission.verdict == ADMIT_REFUSE) {
         peer_answers_redirect(&a, from->index, admission.node);

@@ -98,6 +98,7 @@ struct request {
             bool            is_hearsay;  /* follows a redirect: the receiver checks ownership */
             bool            has_no_id;   /* its receiver would execute a retry again */
             bool            is_unsure;   /* an earlier attempt may have been executed */
+            bool            is_kept;     /* at the last overload_deadline() */
             uint16_t        join_index;  /* COALESCED: which reply it shares */
             struct request *join_next;   /* COALESCED: in the list of joiners */
             /* the reserved replies; NULL once filled */
@@ -231,12 +232,17 @@ void link_free(struct link *l);
 
 /* True if so much is unsent or unacknowledged that the link counts against the buffer budget. */
 bool link_is_slow(const struct link *l);
-/* True if the link may queue another frame. */
+/* True if the link is within its own limits. */
+static inline bool
+link_is_in_bounds(const struct link *l)
+{
+    return l->out.unsent < LINK_QUEUE_MAX && l->flight < LINK_FLIGHT_MAX;
+}
+/* True if the buffer budget allows it another frame too. */
 static inline bool
 link_has_room(const struct link *l, const struct worker *w)
 {
-    return l->out.unsent < LINK_QUEUE_MAX && l->flight < LINK_FLIGHT_MAX &&
-           (w->buffers.links != BUFFER_EXHAUSTED || !link_is_slow(l));
+    return link_is_in_bounds(l) && (w->buffers.links != BUFFER_EXHAUSTED || !link_is_slow(l));
 }
 /* True if its queue is nearly full. */
 static inline bool

@@ -99,6 +99,7 @@ peers_request_new(struct peers *p)
     r->renewals = 0;
     r->kind = REQUEST_COMMANDS;
     r->is_paused = r->in_parts = r->is_hearsay = r->has_no_id = r->is_unsure = false;
+    r->is_kept = false;
     r->origin = 0;
     r->turned_away = 0;
     r->named = r->awaited = 0;

@@ -76,8 +76,8 @@ session_must_wait(const struct session *s)
     const struct client *d = &s->client_state;
 
     return d->in.rest.len >= SESSION_KEEP_ALWAYS && d->worker->buffers.level != BUFFER_AMPLE &&
-           (session_is_rationed(s) ||
-            (d->in.rest.len > SESSION_REQUEST_LONG && !s->has_claim && !d->serve));
+           !s->has_claim &&
+           (session_is_rationed(s) || (d->in.rest.len > SESSION_REQUEST_LONG && !d->serve));
 }
 
 /* True if the session may not get more memory. Other nodes have small limits of their own. */

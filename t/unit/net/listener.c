@@ -131,20 +131,27 @@ Test(listener, backlog_is_short_after_a_late_connection_until_it_regrows_or_clos
     open_tcp();
     cr_assert(zero(int, listen(listener_fd(&listener), 50)));
     listener_start(&listener, &loop, &ops, &loop);
+    usec_t began = clock_now();
     int client = connect_tcp(), inherited = dup(listener_fd(&listener));
 
     turn();
     cr_assert(eq(int, accepted_count, 1));
     while (!listener_shed(&listener, accepted[0])) {
         cr_assert(eq(uint, backlog(inherited), 50));
+        cr_assert(lt(i64, clock_now() - began, 60 * USEC_PER_SEC));
         usleep(1000);
     }
+    cr_expect(lt(i64, 30 * USEC_PER_MSEC, clock_now() - began), "a prompt connection sheds none");
     for (unsigned expected = 8; expected < 50; expected *= 2) {
         cr_expect(eq(uint, backlog(inherited), expected));
         ev_invoke(loop.ev, &listener.regrow, EV_TIMER);
     }
     cr_expect(eq(uint, backlog(inherited), 50));
+    listener_recover(&listener, 70);
+    cr_expect(eq(uint, backlog(inherited), 50));
     cr_expect(listener_shed(&listener, accepted[0]));
+    listener_recover(&listener, 70);
+    cr_expect(eq(uint, backlog(inherited), 70));
     listener_close(&listener);
     cr_expect(eq(uint, backlog(inherited), 50));
     close(inherited);

@@ -3,12 +3,14 @@
  */
 #include "mesh.h"
 #include "node/core/tenant.h"
+#include "node/replication/request_dedup.h"
 #include "node/session/session_impl.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
 
 #define OVERLOADED "SERVER_ERROR the cache is overloaded; not executed\r\n"
+#define TIMED_OUT  "SERVER_ERROR the owner of the key did not answer in time\r\n"
 #define VALUE      4000
 #define CROWD      40u
 #define MANY       1600u
@@ -304,13 +306,44 @@ Test(overload, deletes_and_quiet_writes_outlast_the_timeouts_of_a_congested_link
     cr_expect(has_got(&crowd[21], "VA 2\r\n12\r\n"));
 }
 
+Test(overload, kept_delete_that_may_have_run_leaves_no_old_value)
+{
+    begin("replicas=1");
+    SAY(&other, "set %s 0 0 1\r\n0\r\n", second);
+    mesh_pump(&mesh);
+    congest();
+    SAY(&other, "delete %s\r\n", second);
+    request_dedup_miss_all(mesh.node[1].node->requests, mesh.node[1].now);
+    mesh_break(&mesh, 0, 1);
+    mesh_wait(&mesh, 100 * USEC_PER_MSEC);
+    release();
+    cr_expect(has_got(&other, "STORED\r\n" TIMED_OUT));
+    SAY(&other, "get %s\r\n", second);
+    mesh_pump(&mesh);
+    cr_expect(has_got(&other, "END\r\n"));
+}
+
+Test(overload, kept_delete_keeps_later_commands_of_its_client_but_no_get_of_another)
+{
+    begin("replicas=1");
+    warm_up(&other, second);
+    congest();
+    SAY(&other, "delete %s\r\nget %s\r\n", second, remote);
+    SAY(&crowd[0], "get %s\r\n", remote);
+    SAY(&other, "set %s 0 0 1\r\n0\r\n", second);
+    mesh_wait(&mesh, 1100 * USEC_PER_MSEC);
+    cr_expect(has_got(&crowd[0], "END\r\n"));
+    release();
+    cr_expect(has_got(&other, "NOT_FOUND\r\nEND\r\nSTORED\r\n"));
+}
+
 Test(overload, delete_fails_if_its_primary_does_not_answer_at_all)
 {
     begin("replicas=1");
     mesh.deaf[0][1] = true;
     SAY(&other, "delete %s\r\n", second);
     mesh_wait(&mesh, USEC_PER_SEC);
-    cr_expect(has_got(&other, "SERVER_ERROR the owner of the key did not answer in time\r\n"));
+    cr_expect(has_got(&other, TIMED_OUT));
 }
 
 Test(overload, delete_fails_once_a_congested_link_has_long_been_silent)
@@ -318,8 +351,6 @@ Test(overload, delete_fails_once_a_congested_link_has_long_been_silent)
     begin("replicas=1");
     congest();
     SAY(&other, "delete %s\r\n", second);
-    mesh.cut[0][1] = true;
-    mesh_break(&mesh, 0, 1);
     for (usec_t t = 0; t < LINK_CONGESTED_FOR + USEC_PER_SEC; t += USEC_PER_SEC / 2) {
         cr_expect(other.got.len == 0 || t >= LINK_CONGESTED_FOR);
         mesh_wait(&mesh, USEC_PER_SEC / 2);
