@@ -15,6 +15,7 @@
 /* Per loop iteration, so that a connection storm cannot starve other work. */
 #define LISTENER_ACCEPTS_MAX 64
 #define SHORT_BACKLOG        8
+#define SHORT_SECONDS        10
 #define LATE_MS              50u
 
 static void
@@ -61,7 +62,7 @@ listener_set_backlog(struct listener *l, int backlog)
     (void)listen(l->io.fd, backlog < l->usual_backlog ? backlog : l->usual_backlog);
     l->backlog = backlog;
     if (backlog < l->usual_backlog) {
-        l->regrow.repeat = backlog == SHORT_BACKLOG ? LISTENER_SHED_SECONDS : 1;
+        l->regrow.repeat = backlog == SHORT_BACKLOG ? SHORT_SECONDS : 1;
         ev_timer_again(l->loop->ev, &l->regrow);
     } else {
         ev_timer_stop(l->loop->ev, &l->regrow);

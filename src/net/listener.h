@@ -14,8 +14,6 @@
  * client that stops reading pins several MiB.  It has no measurable cost. */
 #define LISTENER_UNSENT_MAX (256 << 10)
 
-#define LISTENER_SHED_SECONDS 10
-
 struct listener;
 
 struct listener_ops {
@@ -60,7 +58,7 @@ void listener_pause(struct listener *l);
 void listener_resume(struct listener *l);
 /* Shortens the backlog and returns true if fd, just accepted by TCP, has waited long in it.  The
  * kernel then ignores further clients at no cost, instead of queueing them until they give up.
- * After LISTENER_SHED_SECONDS the backlog doubles each second, up to its usual length. */
+ * After ten seconds the backlog doubles each second, up to its usual length. */
 bool listener_shed(struct listener *l, int fd);
 /* Gives an adopted socket this backlog if a process has crashed while it was shortened. */
 void listener_recover(struct listener *l, int backlog);

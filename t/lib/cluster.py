@@ -146,6 +146,26 @@ def poll(condition, seconds=AGREE):
     return wait_until(lambda: condition() or time.sleep(0.05), seconds)
 
 
+@contextlib.contextmanager
+def throttle(process, stopped, running):
+    """Suspends a process for so many seconds, and lets it run for so many, in turn."""
+    over = threading.Event()
+
+    def cycle():
+        while not over.wait(running):
+            process.send_signal(signal.SIGSTOP)
+            over.wait(stopped)
+            process.send_signal(signal.SIGCONT)
+
+    thread = threading.Thread(target=cycle)
+    thread.start()
+    try:
+        yield
+    finally:
+        over.set()
+        thread.join()
+
+
 def states(node):
     """What a node holds of each member: {id: state}."""
     return {name.partition(":")[0]: value for name, value in node.cluster().items()
@@ -284,24 +304,9 @@ class Cluster:
         self.nodes[index].proc.send_signal(signal.SIGCONT)
         self.paused.discard(index)
 
-    @contextlib.contextmanager
     def throttled(self, index, stopped=0.32, running=0.08):
         """Suspends a node for most of each period, as a CPU quota does."""
-        process, over = self.nodes[index].proc, threading.Event()
-
-        def cycle():
-            while not over.wait(running):
-                process.send_signal(signal.SIGSTOP)
-                over.wait(stopped)
-                process.send_signal(signal.SIGCONT)
-
-        thread = threading.Thread(target=cycle)
-        thread.start()
-        try:
-            yield
-        finally:
-            over.set()
-            thread.join()
+        return throttle(self.nodes[index].proc, stopped, running)
 
     # -- all of them ---------------------------------------------------------
 

@@ -1,10 +1,12 @@
 #!/usr/bin/python3
 """Overloads nodes with slow networks, through a gateway. Needs root, ip, nft and tc."""
 
+import concurrent.futures
 import contextlib
 import os
 import re
 import shutil
+import socket
 import sys
 
 sys.dont_write_bytecode = True
@@ -13,7 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import certs  # noqa: E402
 import overloading  # noqa: E402
 import tap  # noqa: E402
-from cluster import Cluster, poll  # noqa: E402
+from cluster import Cluster, poll, throttle  # noqa: E402
 from network import Network  # noqa: E402
 from server import Conn, program_exists  # noqa: E402
 
@@ -108,6 +110,44 @@ def quiet_writes_of_closed_clients_outlast_max_connections():
             tap.ok(int(conn.stats()["listen_disabled_num"]) > 0, "the limit was reached")
 
 
+def stop_waits_for_quiet_writes():
+    with slow_cluster() as (c, gateway), c.conn() as direct:
+        with gateway.conn() as conn:
+            poll(lambda: conn.set(b"k", b"v") == STORED)
+        keys = [b"page:%d" % n for n in range(1200)]
+        for first in range(0, len(keys), 2):
+            with gateway.socket() as sock:
+                sock.sendall(b"".join(b"set %s 0 0 30000 noreply\r\n%s\r\n" %
+                                      (key, overloading.VALUE) for key in keys[first:first + 2]))
+        with gateway.conn() as conn:
+            conn.ask(b"mn\r\n")
+        gateway.proc.terminate()
+        tap.is_(gateway.proc.wait(70), 0, "the gateway stops")
+        tap.ok(poll(lambda: all(map(direct.get, reversed(keys)))), "all values are stored")
+
+
+def tls_handshakes_that_queue_lose_no_delete():
+    cert, key = certs.Authority().issue("gateway")[:2]
+    keys, sent, context = [b"k%d" % n for n in range(300)], [], certs.context()
+
+    def delete(name):
+        with contextlib.suppress(OSError), context.wrap_socket(gateway.socket()) as sock:
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            sock.sendall(b"delete %s\r\n" % name)
+            sent.append(name)
+            overloading.reset(sock)
+
+    with Cluster(1) as c, c.conn() as direct, \
+            c.gateway("-t", "1", "-Z", f"-ossl_chain_cert={cert},ssl_key={key}") as gateway:
+        with Conn(context.wrap_socket(gateway.socket())) as conn:
+            poll(lambda: conn.set(b"k", b"v") == STORED)
+        tap.is_({direct.set(name, b"old") for name in keys}, {STORED}, "the keys are stored")
+        with concurrent.futures.ThreadPoolExecutor(len(keys)) as pool, \
+                throttle(gateway.proc, stopped=0.3, running=0.003):
+            list(pool.map(delete, keys))
+        tap.ok(sent and poll(lambda: not any(map(direct.get, sent))), "all sent deletes have run")
+
+
 def storm_of_connections_is_reported_and_ends():
     with Cluster(1, "-t", "1") as c, c.conn() as conn:
         def is_reported():
@@ -126,4 +166,5 @@ if __name__ == "__main__":
     tap.run([bulk_writer_is_slowed_and_fails_no_lock,
              clients_that_give_up_are_refused_until_they_stop, deletes_outlast_their_connection,
              quiet_writes_of_closed_clients_outlast_max_connections,
+             stop_waits_for_quiet_writes, tls_handshakes_that_queue_lose_no_delete,
              storm_of_connections_is_reported_and_ends])

@@ -161,7 +161,7 @@ acceptor_on_accepted(void *arg, struct listener *l, int fd, const struct sockadd
     acceptor->starved = false;
     /* Clients that wait too long reconnect, and that alone can keep the workers busy. */
     if (worker_threads_are_behind(acceptor->workers, now) && listener_shed(l, fd)) {
-        atomic_store(&n->overload.shed_until, now + LISTENER_SHED_SECONDS * USEC_PER_SEC);
+        overload_log_add_storm(n, now);
     }
     if (acceptor_is_full(acceptor) && acceptor_refuses(acceptor)) {
         acceptor_refuse(acceptor, l, fd);

@@ -9,6 +9,7 @@
 #include "daemon/peer/tls_handshakes.h"
 #include "net/stream.h"
 #include "node/core/gateway_table.h"
+#include "node/core/overload_log.h"
 #include "node/core/worker.h"
 #include "node/stats/watch.h"
 #include "types/tracepoints.h"
@@ -338,6 +339,9 @@ client_on_handshake(void *arg, void *conn, const struct channel *channel, int er
     struct client_conn *c = conn;
     bool cancelled = c->phase == CLIENT_CANCELLED || (all->ending && error != 0);
 
+    if (tls_handshakes_are_behind(all->handshakes)) {
+        overload_log_add_storm(all->worker->node, all->loop->now);
+    }
     all->shaking--;
     c->phase = CLIENT_STREAM;
     stream_start(&c->stream, all->loop, *channel, &client_ops, c);
@@ -362,6 +366,9 @@ client_start(struct client_conns *all, struct client_conn *c)
         stream_start(&c->stream, all->loop, c->channel, &client_ops, c);
         return true;
     }
+    /* A client that is cut off at the end of its handshake may have sent commands. */
+    tls_handshakes_set_patience(
+        all->handshakes, SETTINGS_LIVE(all->worker->node->settings->auth.login_timeout) / 4 * 3);
     if (!tls_handshakes_begin(all->handshakes, &c->channel, 0, c)) {
         /* the sweep applies login_timeout */
         return false;

@@ -13,6 +13,7 @@
 #include "daemon/client/wallclock.h"
 #include "daemon/client/worker_rings.h"
 #include "daemon/flash/flash_port.h"
+#include "daemon/os/stop_deadline.h"
 #include "daemon/os/thread.h"
 #include "daemon/peer/link_io.h"
 #include "daemon/peer/relay.h"
@@ -26,6 +27,7 @@
 #include "node/core/worker.h"
 #include "node/flash/flash_admit.h"
 #include "node/node_setup.h"
+#include "node/peer/peers.h"
 #include "node/session/session.h"
 #include "node/session/worker_turn.h"
 #include "node/stats/slow_commands.h"
@@ -48,6 +50,8 @@
 /* Request from the main thread. */
 enum thread_req { THREAD_REQ_SERVE, THREAD_REQ_DRAIN };
 
+#define OVERTIME_SECONDS 55u /* of a stop, for commands that wait because of overload */
+#define OVERTIME_RESERVE (10 * USEC_PER_SEC) /* for the rest of that stop */
 #define BEHIND_CLIENTS 16u
 #define BEHIND_TIME    (150 * USEC_PER_MSEC) /* exceeds the period of a CPU quota */
 
@@ -65,6 +69,7 @@ struct thread {
     struct log_limit  slowlog;
     struct log_limit logins_log, rights_log;
     struct ev_timer        deadline; /* of draining */
+    unsigned               overtime; /* seconds added to that */
     pthread_t              id;
     bool                   started;
     usec_t                 clock_next; /* when the time of day is checked again */
@@ -113,11 +118,24 @@ static void
 thread_on_deadline(struct ev_loop *ev, struct ev_timer *w, int events)
 {
     struct thread *t = w->data;
+    bool is_behind = t->worker->peers != NULL && peers_are_behind(t->worker->peers);
 
-    (void)ev;
     (void)events;
-    log_line(LOG_LEVEL_INFO, "workers: %zu connections did not finish within %ds, closed",
-             t->clients.count, WORKER_THREADS_GRACE_SECONDS);
+    if (is_behind && t->overtime++ < OVERTIME_SECONDS) {
+        stop_deadline_extend(clock_now() + OVERTIME_RESERVE);
+        ev_timer_set(w, 1., 0.);
+        ev_timer_start(ev, w);
+        return;
+    }
+    if (is_behind) {
+        log_line(LOG_LEVEL_WARNING,
+                 "workers: %zu connections still waited for overloaded nodes, closed; their "
+                 "deletes and noreply writes may be lost",
+                 t->clients.count - t->clients.peers);
+    } else {
+        log_line(LOG_LEVEL_INFO, "workers: %zu connections did not finish within %ds, closed",
+                 t->clients.count, WORKER_THREADS_GRACE_SECONDS);
+    }
     loop_stop(&t->loop);
 }
 

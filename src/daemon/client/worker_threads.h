@@ -72,7 +72,8 @@ bool worker_threads_check(struct worker_threads *w);
 
 /*
  * Stops the threads, closes all connections and frees w.  If graceful, received requests, forwarded
- * ones included, are answered first, for at most WORKER_THREADS_GRACE_SECONDS.  NULL is allowed.
+ * ones included, are answered first, for at most WORKER_THREADS_GRACE_SECONDS, or under
+ * overload a minute.  NULL is allowed.
  */
 #define WORKER_THREADS_GRACE_SECONDS 5
 void worker_threads_stop(struct worker_threads *w, bool graceful);

@@ -64,8 +64,9 @@ stop_deadline_start(const struct settings *s)
 void
 stop_deadline_extend(usec_t until)
 {
-    if (until > atomic_load(&exit_at)) {
-        atomic_store(&exit_at, until);
+    usec_t was = atomic_load(&exit_at);
+
+    while (until > was && !atomic_compare_exchange_weak(&exit_at, &was, until)) {
     }
 }
 

@@ -14,7 +14,8 @@
 /* Starts the countdown, unless it runs already. Returns the clock_now() after which optional work,
  * such as the final snapshot, has to be given up for the stop to end in order. */
 usec_t stop_deadline_start(const struct settings *s);
-/* Keeps the process running at least until that clock_now(). INT64_MAX cancels the deadline. */
+/* Keeps the process running at least until that clock_now(). INT64_MAX cancels the deadline.
+ * Any thread. */
 void stop_deadline_extend(usec_t until);
 /* With the default drain_timeout, counts from that progress of a transfer instead. */
 void stop_deadline_follow(const struct settings *s, usec_t moved_at);

@@ -11,7 +11,8 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#define READY_MAX 16 /* sockets per loop iteration */
+#define READY_MAX   16 /* sockets per loop iteration */
+#define BEHIND_TIME USEC_PER_SEC
 
 /* One handshake.  It travels to the thread and back. */
 struct handshake {
@@ -19,7 +20,7 @@ struct handshake {
     struct handshake      *next, *prev; /* handshakes in progress */
     struct channel         channel;
     struct ev_timer        deadline;
-    usec_t                 timeout;
+    usec_t                 timeout, queued_at;
     void                  *conn;
     int                    error;
 };
@@ -36,6 +37,8 @@ struct tls_handshakes {
     void             *arg;
     pthread_t         id;
     bool              started;
+    _Atomic bool      is_behind;
+    _Atomic usec_t    patience;
 };
 
 /* -- in the thread ----------------------------------------------------------------------------- */
@@ -83,6 +86,11 @@ handshake_step(struct handshake *k)
     int result = tls_handshake(k->channel.tls), error = errno;
     int flushed = result == 0 ? 1 : channel_flush(&k->channel);
 
+    /* The client has closed before its session tickets. It may have sent commands. */
+    if (result < 0 && (error == EPIPE || error == ECONNRESET) && tls_is_up(k->channel.tls)) {
+        tls_drop_output(k->channel.tls);
+        result = flushed = 1;
+    }
     if (result == 0 || (result < 0 && error != EAGAIN)) {
         handshake_end(k, result == 0 ? ECONNRESET : error);
     } else if (flushed < 0) {
@@ -120,7 +128,11 @@ tls_handshakes_on_begun(void *arg, void *message)
 {
     struct tls_handshakes *s = arg;
     struct handshake *k = message;
+    usec_t waited = clock_now() - k->queued_at, patience = atomic_load(&s->patience);
 
+    /* Begun handshakes go first. Their clients may have sent commands, and must not time out. */
+    tls_handshakes_on_ready(s->loop.ev, &s->ready, EV_READ);
+    atomic_store_explicit(&s->is_behind, waited >= BEHIND_TIME, memory_order_relaxed);
     k->next = s->first;
     if (k->next != NULL) {
         k->next->prev = k;
@@ -132,7 +144,9 @@ tls_handshakes_on_begun(void *arg, void *message)
     if (k->timeout > 0) {
         ev_timer_start(s->loop.ev, &k->deadline);
     }
-    if (handshake_watch(k, EPOLL_CTL_ADD, EPOLLIN)) {
+    if (patience > 0 && waited >= patience) {
+        handshake_end(k, ETIMEDOUT);
+    } else if (handshake_watch(k, EPOLL_CTL_ADD, EPOLLIN)) {
         handshake_step(k);
     } else {
         handshake_end(k, errno);
@@ -214,12 +228,25 @@ tls_handshakes_begin(struct tls_handshakes *s, struct channel *channel, usec_t t
         return false;
     }
     *k = (struct handshake){ .all = s, .channel = *channel, .timeout = timeout, .conn = conn };
+    k->queued_at = clock_now();
     *channel = channel_of(-1);
     if (!mailbox_put(&s->begun, k)) {
         handshake_free(k);
         return false;
     }
     return true;
+}
+
+void
+tls_handshakes_set_patience(struct tls_handshakes *s, usec_t time)
+{
+    atomic_store(&s->patience, time);
+}
+
+bool
+tls_handshakes_are_behind(const struct tls_handshakes *s)
+{
+    return atomic_load_explicit(&s->is_behind, memory_order_relaxed);
 }
 
 /* Frees undelivered handshakes and the mailbox. */

@@ -28,3 +28,7 @@ MUST_CHECK bool tls_handshakes_begin(struct tls_handshakes *s, struct channel *c
                                      usec_t timeout, void *conn);
 /* Closes pending handshakes without calling done(), and stops the thread.  NULL is allowed. */
 void tls_handshakes_stop(struct tls_handshakes *s);
+/* Lets a handshake fail with ETIMEDOUT if it has waited so long to begin; 0: no limit. */
+void tls_handshakes_set_patience(struct tls_handshakes *s, usec_t time);
+/* True if the last handshake that began has waited a second for the thread. */
+bool tls_handshakes_are_behind(const struct tls_handshakes *s);

@@ -151,6 +151,8 @@ client_charge(const struct client *d, const struct command *c)
 {
     bool writes = op_has(c->op, CMD_WRITE);
     uint32_t reply = d->reply_units < UINT8_MAX ? d->reply_units * CLIENT_REPLY_UNIT : d->expect;
+
+    reply = d->expect > 0 ? reply : d->worker->fair.first_reply;
     uint32_t bytes = c->has_value ? c->value_len : writes ? 0 : reply;
     bool is_awaited = write_level_of_key(d->worker->node->settings, c->key) != WRITE_LEVEL_ONE;
 

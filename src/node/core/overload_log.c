@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #define PUBLISH_EVERY (200 * USEC_PER_MSEC)
+#define STORM_LASTS   (10 * USEC_PER_SEC)
 
 static uint64_t
 client_hash(const struct conn_row *row)
@@ -59,10 +60,16 @@ overload_log_add(const struct client *client, uint32_t bytes, node_id node, bool
     }
 }
 
+void
+overload_log_add_storm(struct node *n, usec_t now)
+{
+    atomic_store(&n->overload.storm_until, now + STORM_LASTS);
+}
+
 bool
 overload_log_holds_clients(const struct node *n, usec_t now)
 {
     usec_t at = atomic_load_explicit(&n->overload.waited_at, memory_order_relaxed);
 
-    return (at != 0 && now - at < OVERLOAD_LOG_GAP) || now < atomic_load(&n->overload.shed_until);
+    return (at != 0 && now - at < OVERLOAD_LOG_GAP) || now < atomic_load(&n->overload.storm_until);
 }

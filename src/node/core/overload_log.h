@@ -15,5 +15,8 @@
 void overload_log_add(const struct client *client, uint32_t bytes, node_id node, bool is_replica,
                       bool is_refused);
 
+/* Notes that new clients come faster than they can be served. Any thread. */
+void overload_log_add_storm(struct node *n, usec_t now);
+
 /* True if clients have just waited for their turns, or for a worker. Any thread. */
 bool overload_log_holds_clients(const struct node *n, usec_t now);

@@ -35,6 +35,7 @@ struct fair_queues {
     struct freelist spare_groups;
     usec_t stalled_at;         /* when a link last stood still, which is no overload */
     struct flow_window worker; /* the time that tenants have had in this loop iteration */
+    uint32_t first_reply;      /* mean bytes of a connection's first remote reply */
     uint32_t last_tenant;      /* that has run; 0: a connection without one */
     usec_t shared_at;          /* when that last changed */
     struct fair_queue_account account[FAIR_QUEUE_SETS][FAIR_QUEUE_WAYS];
@@ -53,7 +54,7 @@ struct overload_log {
     struct overload_log_entry last;
     /* These need no lock. */
     _Atomic usec_t waited_at;                  /* when a client last waited for its turn */
-    _Atomic usec_t shed_until;                 /* the listeners admit few new clients until then */
+    _Atomic usec_t storm_until;                /* see overload_log_add_storm() */
     _Atomic int64_t served[FAIR_QUEUE_SHARES]; /* bytes of a tenant, at all full windows */
     _Atomic int64_t most_served;
 };

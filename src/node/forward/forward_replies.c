@@ -105,7 +105,13 @@ answer_learn(const struct request *r, size_t n)
     struct client *d = r->deferred.client;
     size_t was = client_expected_reply(d), units = n / CLIENT_REPLY_UNIT;
 
-    units = d->expect > 0 ? (d->reply_units + units + (units > d->reply_units)) / 2 : units;
+    if (d->expect > 0) {
+        units = (d->reply_units + units + (units > d->reply_units)) / 2;
+    } else { /* clients that time out come back on new connections, with the same requests */
+        uint32_t *mean = &d->worker->fair.first_reply;
+
+        *mean = *mean - *mean / 8 + (uint32_t)(n < PEER_INLINE_MAX ? n : PEER_INLINE_MAX - 8) / 8;
+    }
     d->reply_units = (uint8_t)(units < UINT8_MAX ? units : UINT8_MAX);
     d->expect = (uint32_t)(was - was / 4 + n / 4);
     if (n >= CONDITIONAL_READ_MIN) {

@@ -414,6 +414,19 @@ peers_look_soon(struct peers *p)
     p->due = p->worker->now + TURNS_LOOK < p->due ? p->worker->now + TURNS_LOOK : p->due;
 }
 
+bool
+peers_are_behind(const struct peers *p)
+{
+    bool is_behind = p->worker->fair.first != NULL;
+
+    for (const struct link *l = p->first; l; l = l->next) {
+        for (const struct request *r = l->first; r && !is_behind; r = r->next) {
+            is_behind = r->kind == REQUEST_COMMANDS && link_is_congested(l);
+        }
+    }
+    return is_behind;
+}
+
 /* A command waits for its turn as long as it would wait for its reply. */
 static void
 turns_step(struct peers *p, usec_t now)

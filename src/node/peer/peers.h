@@ -229,6 +229,8 @@ void peers_relay_read(struct peers *p, uint64_t ring_number);
 void peers_hold(struct peers *p, struct client *d);
 /* Makes the next tick come soon, for a connection that waits because of overload. */
 void peers_look_soon(struct peers *p);
+/* True if commands wait for their turns, or on a congested link. */
+bool peers_are_behind(const struct peers *p);
 /* Returns false if so many circuit breakers are open that the fault is probably local. */
 bool peers_may_open(const struct peers *p);
 /* True if a command for a lost node can wait for a replica to take over. A gateway without any link

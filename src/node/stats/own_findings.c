@@ -164,7 +164,7 @@ overload_check(struct finding_list *l, const struct worker *w)
     bool refuses = e.refused_at != 0 && w->now - e.refused_at < REFUSAL_LASTS;
 
     finding_list_add_if(l, FINDING_connection_storm,
-                        w->now < atomic_load(&w->node->overload.shed_until));
+                        w->now < atomic_load(&w->node->overload.storm_until));
     if (refuses || (w->now - e.at < OVERLOAD_LOG_GAP && e.at - e.since >= THROTTLED_MIN)) {
         finding_list_add(l, refuses ? FINDING_overloaded : FINDING_throttled, 0, "%s for %s\t%s",
                          e.is_replica ? "copies" : "commands",
