@@ -46,6 +46,7 @@ static bool
 notes_read(int fd, uint64_t at, uint64_t bytes, struct store *s, usec_t now)
 {
     char chunk[CHUNK_BYTES];
+    struct removal_note run = { 0 };
     struct entry e;
 
     for (uint64_t done = 0; done < bytes; done += sizeof chunk) {
@@ -59,6 +60,7 @@ notes_read(int fd, uint64_t at, uint64_t bytes, struct store *s, usec_t now)
             if (entry_read(&rest, &e) != BLOCK_OK || !e.is_note) {
                 return false;
             }
+            removal_note_follow(&run, &e.removal);
             store_resume_removal(s, &e.removal, now);
         }
     }

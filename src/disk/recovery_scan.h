@@ -21,6 +21,7 @@
 #include "base/err.h"
 #include "disk/datadir.h"
 #include "types/record.h"
+#include "types/pools.h"
 #include "types/removal_note.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -47,6 +48,7 @@ struct recovery_scan_config {
     /* Called by recovery_scan_step() with what snapshot_add_removal() has written, and for each
      * record that was evicted, has expired or deletes an absent key.  May be NULL. */
     void (*removed)(void *arg, const struct removal_note *note);
+    const struct pools *pools; /* for the digests of those notes; may be NULL */
     void *arg;
 };
 

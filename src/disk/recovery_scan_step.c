@@ -76,10 +76,11 @@ removal_give(const struct recovery_scan *r, const struct removal_note *note)
 }
 
 static void
-key_give(const struct recovery_scan *r, uint64_t hash, uint64_t version, uint16_t touches)
+key_give(const struct recovery_scan *r, uint64_t hash, uint64_t version, uint16_t touches,
+         uint32_t digest)
 {
     removal_give(r, &(struct removal_note){ .kind = REMOVAL_NOTE_KEY, .touches = touches,
-                                            .hash = hash, .version = version });
+                                            .digest = digest, .hash = hash, .version = version });
 }
 
 static bool
@@ -111,20 +112,22 @@ payload_give(const struct recovery_scan *r, enum file_kind kind, struct slice pa
              recovery_scan_fn *each, void *arg)
 {
     uint64_t newest = 0;
+    struct removal_note run = { 0 };
     struct lookups l;
 
     l.count = 0;
     while (payload.len > 0 && entry_read(&payload, &l.entries[l.count]) == BLOCK_OK) {
-        const struct entry *e = &l.entries[l.count];
+        struct entry *e = &l.entries[l.count];
         struct record *record = &l.entries[l.count].record;
 
         if (e->is_note && (kind == FILE_SNAPSHOT || removal_note_is_rule(&e->removal))) {
+            removal_note_follow(&run, &e->removal);
             removal_give(r, &e->removal);
             continue;
         }
         if (e->is_note) {
             if (!e->removal.is_learned) {
-                key_give(r, e->hash, e->version, 0);
+                key_give(r, e->hash, e->version, 0, e->removal.digest);
             }
             continue;
         }
@@ -139,7 +142,8 @@ payload_give(const struct recovery_scan *r, enum file_kind kind, struct slice pa
             continue;
         }
         if (record->only_over || record_has_expired(r, record)) {
-            key_give(r, l.hashes[l.count], record->version, record->touches);
+            key_give(r, l.hashes[l.count], record->version, record->touches,
+                     pools_digest_at_one(r->config.pools, record->key));
             continue;
         }
         tombstone_index_prefetch(&r->tombstones, l.hashes[l.count++]);

@@ -152,7 +152,9 @@ snapshot_add(struct snapshot *s, const struct record *record, const struct iovec
 err_t
 snapshot_add_removal(struct snapshot *s, const struct removal_note *note, struct err_detail *d)
 {
-    err_t e = s->used + BLOCK_NOTE > s->room ? block_end(s, d) : ERR_OK;
+    /* Blocks are read in any order, so a run ends with its block. */
+    uint64_t count = 1 + (note->kind == REMOVAL_NOTE_RUN ? note->hash : 0);
+    err_t e = s->used + count * BLOCK_NOTE > s->room ? block_end(s, d) : ERR_OK;
 
     if (e == ERR_OK) {
         entry_write_removal(note, s->block + s->used);

@@ -320,7 +320,8 @@ block_mend_head(struct slice in, const struct file_head *file, uint64_t offset, 
 
 /* -- entries ----------------------------------------------------------------------------------- */
 
-#define NOTE_LEARNED 0x80u
+#define NOTE_LEARNED 0x80u /* in kind */
+#define NOTE_STRICT  0x80u /* in the scale of a word */
 
 struct note_bytes {
     uint16_t flags;
@@ -344,12 +345,16 @@ entry_write_removal(const struct removal_note *note, char out[BLOCK_NOTE])
     struct note_bytes b = {
         .flags = NOTE_FLAGS,
         .kind = (uint8_t)(note->kind | (note->is_learned ? NOTE_LEARNED : 0)),
-        .scale = note->scale,
-        .index = note->kind == REMOVAL_NOTE_KEY ? note->touches : note->index,
+        .scale = note->scale | (note->is_strict ? NOTE_STRICT : 0),
+        .index = note->index,
         .hash = note->hash,
         .version = note->version,
     };
 
+    if (note->kind == REMOVAL_NOTE_KEY || note->kind == REMOVAL_NOTE_RUN) {
+        b.scale = (uint8_t)(note->digest >> 16);
+        b.index = note->digest << 16 | note->touches;
+    }
     memcpy(out, &b, sizeof b);
 }
 
@@ -358,16 +363,23 @@ static struct removal_note
 note_removal(const struct note_bytes *b)
 {
     unsigned kind = b->kind & ~NOTE_LEARNED;
-
-    return (struct removal_note){
+    struct removal_note ret = {
         .kind = kind < REMOVAL_NOTE_KINDS ? (enum removal_note_kind)kind : REMOVAL_NOTE_FLOOR,
         .is_learned = (b->kind & NOTE_LEARNED) != 0,
-        .touches = kind == REMOVAL_NOTE_KEY ? (uint16_t)b->index : 0,
-        .scale = b->scale,
-        .index = kind == REMOVAL_NOTE_KEY ? 0 : b->index,
         .hash = b->hash,
         .version = b->version,
     };
+
+    if (kind == REMOVAL_NOTE_KEY || kind == REMOVAL_NOTE_RUN) {
+        ret.touches = (uint16_t)b->index;
+        ret.digest = (uint32_t)b->scale << 16 | b->index >> 16;
+        return ret;
+    }
+    ret.is_strict = (kind == REMOVAL_NOTE_WORD || kind == REMOVAL_NOTE_OLD_WORD) &&
+                    (b->scale & NOTE_STRICT) != 0;
+    ret.scale = (uint8_t)(b->scale - (ret.is_strict ? NOTE_STRICT : 0));
+    ret.index = b->index;
+    return ret;
 }
 
 enum block_result

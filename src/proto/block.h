@@ -13,9 +13,11 @@
  *     note:   0xffff u16 . kind u8 . scale u8 . index u32 . hash u64 . version u64   (24 bytes)
  *
  * In a snapshot, a note is a struct removal_note: the top bit of kind is is_learned, and the index
- * of a KEY holds its touches.  In the log, kind, scale and index are 0, except for a PREFIX.
+ * of a KEY holds its touches.  The scale and the upper half of that index hold the digest of a KEY
+ * or RUN.  The top bit of a word's scale is is_strict.  In the log, kind 0 means KEY too.
  * There is_learned marks a record that was handed off: recovery skips it, and notes no removal.
- * Release 0.2.0 ignores those three fields, and reads each note of a snapshot as a FLOOR.
+ * Release 0.2.0 ignores those three fields, and reads each note of a snapshot as a FLOOR.  0.3.0
+ * and 0.4.0 ignore digests, strict words for their scale, and a RUN for its version of 0.
  *
  * Format 2 adds blocks with compressed entries (disk/block_compress.h).  A file without them
  * is written in format 1, which all releases read.

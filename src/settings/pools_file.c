@@ -1,4 +1,5 @@
 #include "settings/pools_file.h"
+#include "base/hash.h"
 #include "base/intern.h"
 #include "base/lines.h"
 #include "base/nearest.h"
@@ -469,6 +470,22 @@ array_shrink(void *array, size_t bytes)
     return smaller != NULL ? smaller : array;
 }
 
+/* Files and other nodes get the result, so the formula must not change. */
+static uint32_t
+table_digest(const struct pools *t)
+{
+    bool is_at_one = pools_is_at_one(t, POOLS_DEFAULT), is_mixed = false;
+    uint64_t sum[3] = { is_at_one };
+
+    for (const struct pool_prefix *p = t->prefix; p < t->prefix + t->prefix_count; p++) {
+        sum[1] = hash_bytes(p->bytes.ptr, p->bytes.len);
+        sum[2] = pools_is_at_one(t, p->pool);
+        sum[0] = hash_bytes(sum, sizeof sum);
+        is_mixed |= sum[2] != is_at_one;
+    }
+    return is_mixed ? (uint32_t)(sum[0] % POOLS_DIGEST_MAX) + 1 : 0;
+}
+
 static bool
 table_finish(struct pools *t)
 {
@@ -490,6 +507,7 @@ table_finish(struct pools *t)
     }
     bool ok = entry != NULL && prefix_map_init(&t->map, entry, t->prefix_count);
 
+    t->digest = table_digest(t);
     free(entry);
     return ok;
 }
@@ -528,6 +546,7 @@ pools_file_parse(struct pools_file *f)
     if (t == NULL) {
         return NULL;
     }
+    t->write_level = f->write_level;
     t->pool = calloc(POOLS_IDS, sizeof *t->pool);
     t->prefix = calloc(POOLS_PREFIXES_MAX + RULES_MAX, sizeof *t->prefix);
     t->tenant = calloc(POOLS_TENANTS_MAX, sizeof *t->tenant);

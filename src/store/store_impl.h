@@ -426,11 +426,13 @@ void verify_set_marks(struct store_ctx *c, struct item *it, uint32_t marks);
 
 /* tombstone_gc.c */
 /* Notes a removed version, because older records may still arrive. Bucket locked. */
-void tombstone_gc_note(struct store_ctx *c, uint64_t hash, uint64_t version, bool deletion);
+void tombstone_gc_note(const struct store_txn *t, uint64_t version, bool deletion);
 /* The same for a record that is not stored. */
 void tombstone_gc_note_record(struct store_ctx *c, uint64_t hash, const struct store_record *r);
 /* The same for a linked item that is about to leave the table. */
 void tombstone_gc_note_item(struct store_ctx *c, const struct item *it);
+/* Returns the note for that. */
+struct removal_note tombstone_gc_item_note(const struct store *s, const struct item *it);
 enum tombstone_gc_verdict {
     RECORD_CURRENT,
     RECORD_IN_DOUBT, /* a newer record of its key, or of some other key, was removed */

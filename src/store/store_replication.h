@@ -306,7 +306,7 @@ bool store_walk_class(struct store_ctx *c, uint8_t class_id, uint64_t *cursor, s
 
 #define STORE_PARTS        4096 /* of the keys, by the upper bits of their hash */
 #define STORE_PART_SHIFT   52
-#define STORE_REMOVALS_MAX 544u
+#define STORE_REMOVALS_MAX 801u
 
 struct store_removals {
     unsigned count;
@@ -324,6 +324,9 @@ store_floor_note(unsigned part, uint64_t version)
 /* Reads the next notes, which may be none. *cursor starts at 0 and stays below 2^32. Returns false
  * after the last ones. All removals before the first call are covered. Any thread. */
 bool store_read_removals(struct store *s, uint64_t *cursor, struct store_removals *ret);
+/* Returns the note on the removal of that version of a key. Any thread. */
+struct removal_note store_key_note(const struct store *s, struct slice key, uint64_t hash,
+                                   uint64_t version);
 /* For a scan's record that a snapshot leaves to the flash file, which a power cut empties. Fills
  * *ret as for its eviction. Returns false if no node that is away can have an older record. */
 bool store_removal_of(const struct store *s, const struct store_record *record,
@@ -400,6 +403,7 @@ struct store_prefix_tally store_await_prefix(struct store *s, const struct remov
 struct store_evicted {
     uint64_t hash; /* of its key */
     uint64_t version;
+    uint32_t digest;    /* as in a note */
     bool is_handed_off; /* by store_drop_unverified(), which leaves no note on the removal */
 };
 

@@ -518,7 +518,7 @@ txn_bury(struct store_txn *t)
     if (t->raw != NULL) {
         txn_unlink_raw(t);
     }
-    tombstone_gc_note(c, t->hash, v, true);
+    tombstone_gc_note(t, v, true);
     t->gone = v;
 }
 

@@ -24,7 +24,8 @@
 #define POOLS_IDS          (POOLS_MAX + 4)     /* with default, and the three of write_levels */
 #define POOLS_DEFAULT      0U                  /* id of the pool of all other keys */
 #define POOLS_WHOLE        1000000U            /* the share of 100 % */
-#define POOLS_RESERVE_MAX  900000U             /* the share of all reserves */
+#define POOLS_DIGEST_MAX   0xffffffU
+#define POOLS_RESERVE_MAX  900000U /* the share of all reserves */
 
 /* In the order of the setting's choices. */
 enum write_level { WRITE_LEVEL_ONE, WRITE_LEVEL_ALL, WRITE_LEVEL_QUORUM };
@@ -64,8 +65,11 @@ struct pools {
     struct pool_prefix *prefix; /* sorted, so each is followed by those that extend it */
     struct pool_tenant *tenant;
     unsigned id_count, prefix_count, tenant_count;
-    unsigned levels; /* bit 1 << level for each level that a pool has */
-    bool has_sizes;  /* some pool has a reserve or a max */
+    unsigned levels;              /* bit 1 << level for each level that a pool has */
+    enum write_level write_level; /* of the pools without a level */
+    /* Of which keys are at level one, up to POOLS_DIGEST_MAX; 0: all or none are. */
+    uint32_t digest;
+    bool has_sizes; /* some pool has a reserve or a max */
     bool has_near;
     char *bytes; /* that the slices point to */
 };
@@ -75,6 +79,19 @@ static inline __attribute__((always_inline)) unsigned
 pools_id_of(const struct pools *p, struct slice key)
 {
     return prefix_map_find(&p->map, key);
+}
+
+static inline bool
+pools_is_at_one(const struct pools *p, unsigned id)
+{
+    return (p->pool[id].has_level ? p->pool[id].level : p->write_level) == WRITE_LEVEL_ONE;
+}
+
+/* Returns the table's digest if the key is at level one, and else 0. p may be NULL. */
+static inline uint32_t
+pools_digest_at_one(const struct pools *p, struct slice key)
+{
+    return p != NULL && p->digest != 0 && pools_is_at_one(p, pools_id_of(p, key)) ? p->digest : 0;
 }
 
 /* Returns that prefix, or NULL for a key of the default pool. Slow. p may be NULL. */

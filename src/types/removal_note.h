@@ -18,18 +18,36 @@ enum removal_note_kind {
     /* That scope was flushed at this version. hash: the version at which the command applies, which
      * is later if it has a delay; 0 if the note only tells of keys that are gone. */
     REMOVAL_NOTE_SCOPE_FLUSH,
+    REMOVAL_NOTE_RUN, /* the next notes, as many as hash says, are words with its digest */
     REMOVAL_NOTE_KINDS
 };
 
 struct removal_note {
     enum removal_note_kind kind;
     bool is_learned;  /* another node has removed the records */
+    bool is_strict;   /* words: of a filter without the keys at level one */
     uint16_t touches; /* KEY: of that version; PREFIX: see store_has_room_for_prefix() */
     uint8_t scale;    /* words: the size of their table; PREFIX: its length in bytes */
     uint32_t index;   /* words: the position in it */
-    uint64_t hash;    /* words: their bits */
+    /* A digest of types/pools.h, or 0. KEY: the key is at level one by such a table. Words: the
+     * strict words of their run have all their keys that are above level one by it. */
+    uint32_t digest;
+    uint64_t hash; /* words: their bits */
     uint64_t version;
 };
+
+/* Gives a decoded word the digest of its run. Call it for each note of a sequence without gaps;
+ * *run starts zeroed. */
+static inline void
+removal_note_follow(struct removal_note *run, struct removal_note *note)
+{
+    if (note->kind == REMOVAL_NOTE_RUN) {
+        *run = *note;
+    } else if (run->hash > 0) {
+        run->hash--;
+        note->digest = run->digest;
+    }
+}
 
 static inline bool
 removal_note_is_of_scope(const struct removal_note *note)

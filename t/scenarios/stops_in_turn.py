@@ -50,7 +50,7 @@ def sessions_outlast_stops_beside_quorum_keys() -> None:
 
 
 def sessions_outlast_stops_right_after_a_flood() -> None:
-    """The notes on so many evictions cast doubt on most keys."""
+    """The notes on so many evictions cast doubt on most keys at level one."""
     sessions_outlast(300000)
 
 
@@ -124,7 +124,6 @@ def last_node_is_forgotten() -> None:
 
 
 if __name__ == "__main__":
-    by_name = [sessions_outlast_stops_right_after_a_flood] if sys.argv[1:] else []
     run([sessions_outlast_stops_in_turn, sessions_outlast_stops_beside_quorum_keys,
-         early_node_waits_for_the_later_replica, last_node_loses_its_disk, last_node_is_forgotten,
-         *by_name], sys.argv[1:])
+         sessions_outlast_stops_right_after_a_flood, early_node_waits_for_the_later_replica,
+         last_node_loses_its_disk, last_node_is_forgotten], sys.argv[1:])

@@ -261,6 +261,7 @@ recovery_read(struct recovery *all)
         .go_on = recovery_go_on,
         .soon = recovery_soon,
         .removed = recovery_removed,
+        .pools = settings_pools(n->settings),
         .arg = all,
     };
     struct err_detail d = { "" };

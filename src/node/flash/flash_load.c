@@ -194,11 +194,13 @@ saved_load(struct loader *l, uint32_t region, bool only_touches)
             return false;
         }
         struct slice rest = l->walk.payload;
+        struct removal_note run = { 0 };
         bool has_entries =
             l->walk.head.kind == FLASH_RECORDS || l->walk.head.kind == FLASH_REMOVALS;
 
         while (has_entries && rest.len > 0 && entry_read(&rest, &e) == BLOCK_OK) {
             if (e.is_note && !only_touches) {
+                removal_note_follow(&run, &e.removal);
                 store_resume_removal(l->writer->node->store, &e.removal, l->now);
             } else if (!e.is_note && (!only_touches || record_is_touch(&e.record))) {
                 record_load(l, &e.record);

@@ -3,6 +3,7 @@
 #include "node/peer/peers.h"
 #include "proto/block.h"
 #include "proto/record_codec.h"
+#include "store/store_replication.h"
 
 #include <stdlib.h>
 
@@ -16,13 +17,19 @@ struct invalidation {
     char body[INVALIDATION_KEYS_MAX * BLOCK_NOTE];
 };
 
-bool
-invalidation_is_welcome(const struct link *l)
+static bool
+link_can(const struct link *l, enum member_capability capability)
 {
     const struct view *v = l->peers->worker->view;
     uint16_t at = view_find(v, l->node);
 
-    return at != VIEW_NO_NODE && member_can(&v->node[at].info, CAN_REMOVALS);
+    return at != VIEW_NO_NODE && member_can(&v->node[at].info, capability);
+}
+
+bool
+invalidation_is_welcome(const struct link *l)
+{
+    return link_can(l, CAN_REMOVALS);
 }
 
 bool
@@ -104,9 +111,8 @@ invalidation_add(struct link *l, const struct record *r)
 {
     struct worker *w = l->peers->worker;
     /* Without its touches: the tombstone over an earlier touch would replace this record too. */
-    struct removal_note key = { .kind = REMOVAL_NOTE_KEY,
-                                .hash = store_hash(r->key),
-                                .version = r->version };
+    struct removal_note key =
+        store_key_note(w->node->store, r->key, store_hash(r->key), r->version);
     /* At the other levels the write has failed, and the replica has the last acknowledged one. It
      * still has to compare after a ring change if another replica may have got the write. */
     bool is_named = write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_ONE;
@@ -122,6 +128,7 @@ invalidation_add(struct link *l, const struct record *r)
     }
     l->invalidation->is_due = true;
     if (is_named) {
+        key.digest = link_can(l, CAN_DIGESTS) ? key.digest : 0;
         entry_write_removal(&key,
                             l->invalidation->body + (size_t)l->invalidation->count++ * BLOCK_NOTE);
     }

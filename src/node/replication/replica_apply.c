@@ -166,7 +166,7 @@ record_lose(struct worker *w, const struct store_record *r)
         (void)store_do_without(w->ctx, r); /* its note also outdates the earlier expiry times */
     }
     if (w->node->wal) {
-        wal_buffer_put_note(w->node->wal, w->index, hash, r->version);
+        wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r->key, r->version);
     }
 }
 
@@ -303,7 +303,7 @@ record_decline(struct worker *w, const struct store_record *r)
         return false;
     }
     if (w->node->wal) { /* the log may hold an older record that was evicted */
-        wal_buffer_put_note(w->node->wal, w->index, store_hash(r->key), r->version);
+        wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r->key, r->version);
     }
     metric_add(&w->metrics, M_COPIES_DECLINED, 1);
     return true;

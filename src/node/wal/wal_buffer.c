@@ -269,6 +269,15 @@ wal_buffer_put_note(struct wal_buffer *j, unsigned queue, uint64_t hash, uint64_
 }
 
 void
+wal_buffer_put_gone(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
+                    struct slice key, uint64_t version)
+{
+    struct removal_note note = store_key_note(store_of(ctx), key, store_hash(key), version);
+
+    wal_buffer_put_removal(j, queue, &note);
+}
+
+void
 wal_buffer_put_flush(struct wal_buffer *j, unsigned queue)
 {
     wal_buffer_put_note(j, queue, 0, 0); /* a no-op entry: no record has version 0 */
@@ -280,7 +289,9 @@ wal_buffer_put_evicted(struct wal_buffer *j, unsigned queue, struct store_ctx *c
     struct store_evicted gone;
 
     while (queue_room(j, &j->queue[queue]) >= RESERVE && store_next_evicted(ctx, &gone)) {
-        struct removal_note note = { .is_learned = gone.is_handed_off,
+        struct removal_note note = { .kind = REMOVAL_NOTE_KEY,
+                                     .is_learned = gone.is_handed_off,
+                                     .digest = gone.digest,
                                      .hash = gone.hash,
                                      .version = gone.version };
 
@@ -306,7 +317,7 @@ wal_buffer_merge(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
         }
     } else if (!t.old && (ret != STORE_OLDER || !t.raw)) {
         /* The log may hold an older record that was evicted. A note would bury a tombstone too. */
-        wal_buffer_put_note(j, queue, t.hash, record->version);
+        wal_buffer_put_gone(j, queue, ctx, record->key, record->version);
     }
     store_unlock(&t);
     return ret;

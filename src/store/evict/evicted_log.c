@@ -29,8 +29,10 @@ evicted_log_add(struct store_ctx *c, const struct item *it)
         metric_add(c->metrics, M_GONE_MISSED, 1);
         return;
     }
+    struct removal_note note = tombstone_gc_item_note(c->store, it);
+
     l->gone[l->count++] =
-        (struct store_evicted){ .hash = store_hash_item(it), .version = item_load_version(it) };
+        (struct store_evicted){ .hash = note.hash, .version = note.version, .digest = note.digest };
 }
 
 bool

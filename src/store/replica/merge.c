@@ -142,7 +142,7 @@ txn_judge_new(const struct store_txn *t, struct store_record *r)
                                                                                 : STORE_MERGED;
     }
     if (r->only_over) {
-        tombstone_gc_note(c, t->hash, r->version, false);
+        tombstone_gc_note(t, r->version, false);
         return STORE_OLDER;
     }
     enum tombstone_gc_verdict verdict = tombstone_gc_judge_transit(c, t->hash, r);
@@ -192,7 +192,7 @@ txn_merge(struct store_txn *t, struct store_record *r)
         store_forget_as(t, KEY_FATE_NONE);
     }
     if (r->tombstone) {
-        tombstone_gc_note(t->ctx, t->hash, r->version, true);
+        tombstone_gc_note(t, r->version, true);
     } else {
         tombstone_gc_note_record(t->ctx, t->hash, r); /* a touch may have made it expire */
     }
@@ -263,6 +263,6 @@ store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash, uint64
                key_fate_is_cause(removal_causes_find(&c->store->causes, hash).kind)) {
         explain_note(c, hash, KEY_FATE_DROPPED); /* that cause was of an earlier value */
     }
-    tombstone_gc_note(c, hash, version, false);
+    tombstone_gc_note(&t, version, false);
     store_unlock(&t);
 }

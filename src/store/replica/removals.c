@@ -21,6 +21,7 @@
 /* The first two take new keys in turn, and are then merged. OLDEST takes over from MERGED, so that
  * a steady load does not keep old keys from expiring. It also takes other tables' merged words. */
 enum { FILTER_MERGED = 2, FILTER_OLDEST, FILTERS };
+enum filter_set { SET_OWN, SET_LEARNED, SET_STRICT, SETS };
 
 struct filter {
     uint64_t from, until; /* lowest and highest version; until is 0 if it is empty */
@@ -30,14 +31,16 @@ struct filter {
 struct removals_bucket {
     struct spin lock;
     uint32_t count;
-    uint32_t learned;   /* bit i: is_learned of entry i */
-    uint8_t current[2]; /* by is_learned: the filter that takes new keys */
+    uint32_t learned;      /* bit i: is_learned of entry i */
+    uint32_t at_one;       /* bit i: entry i has the digest */
+    uint32_t digest;       /* of the levels that SET_STRICT follows; 0: that is not in use */
+    uint8_t current[SETS]; /* the filter that takes new keys */
     uint64_t hash[EXACT], version[EXACT];
     uint16_t touches[EXACT];
-    struct filter filter[2][FILTERS];
+    struct filter filter[SETS][FILTERS];
 };
 
-static_assert(EXACT + 2 * FILTERS * FILTER_WORDS <= STORE_REMOVALS_MAX &&
+static_assert(EXACT + 1 + SETS * FILTERS * FILTER_WORDS <= STORE_REMOVALS_MAX &&
                   FLOORS_AT_ONCE <= STORE_REMOVALS_MAX,
               "a bucket is read at once");
 
@@ -69,7 +72,7 @@ removals_init(struct removals *r, uint64_t memory_bytes)
     }
     r->count = scale_buckets(r->scale);
     r->buckets = calloc(r->count, sizeof *r->buckets);
-    r->words = calloc(r->count, sizeof *r->words * 2 * FILTERS * FILTER_WORDS);
+    r->words = calloc(r->count, sizeof *r->words * SETS * FILTERS * FILTER_WORDS);
     return r->buckets != NULL && r->words != NULL;
 }
 
@@ -117,63 +120,67 @@ word_of_key(uint64_t hash)
 }
 
 static uint64_t *
-filter_words(const struct removals *r, const struct removals_bucket *b, bool is_learned,
+filter_words(const struct removals *r, const struct removals_bucket *b, enum filter_set set,
              unsigned which)
 {
-    size_t row = (size_t)is_learned * FILTERS + which;
+    size_t row = (size_t)set * FILTERS + which;
 
     return r->words + (row * r->count + (size_t)(b - r->buckets)) * FILTER_WORDS;
 }
 
 /* Returns the highest version of the filters that have all bits of the word, or 0. */
 static uint64_t
-filters_match(const struct removals *r, const struct removals_bucket *b, bool is_learned,
+filters_match(const struct removals *r, const struct removals_bucket *b, enum filter_set set,
               const struct removal_note *word)
 {
     uint64_t until = 0;
 
     for (unsigned i = 0; i < FILTERS; i++) {
-        if (b->filter[is_learned][i].until > until &&
-            (word->hash & ~filter_words(r, b, is_learned, i)[word->index % FILTER_WORDS]) == 0) {
-            until = b->filter[is_learned][i].until;
+        if (b->filter[set][i].until > until &&
+            (word->hash & ~filter_words(r, b, set, i)[word->index % FILTER_WORDS]) == 0) {
+            until = b->filter[set][i].until;
         }
     }
     return until;
 }
 
 static void
-filter_clear(struct removals *r, struct removals_bucket *b, bool is_learned, unsigned which)
+filter_clear(struct removals *r, struct removals_bucket *b, enum filter_set set, unsigned which)
 {
-    memset(filter_words(r, b, is_learned, which), 0, FILTER_WORDS * sizeof *r->words);
-    b->filter[is_learned][which] = (struct filter){ 0 };
+    memset(filter_words(r, b, set, which), 0, FILTER_WORDS * sizeof *r->words);
+    b->filter[set][which] = (struct filter){ 0 };
 }
 
 static void
-filters_expire(struct removals *r, struct removals_bucket *b, bool is_learned)
+filters_expire(struct removals *r, struct removals_bucket *b, enum filter_set set)
 {
     for (unsigned i = 0; i < FILTERS; i++) {
-        uint64_t until = b->filter[is_learned][i].until;
+        uint64_t until = b->filter[set][i].until;
 
         if (until != 0 && version_forget(r, until)) {
-            filter_clear(r, b, is_learned, i);
+            filter_clear(r, b, set, i);
         }
     }
 }
 
-/* Moves the keys of a filter that is not empty. */
+/* Adds the keys of a filter that is not empty. */
 static void
-filter_merge(struct removals *r, struct removals_bucket *b, bool is_learned, unsigned from,
+filter_unite(struct filter *into, uint64_t *words, const struct filter *f, const uint64_t *more)
+{
+    for (unsigned i = 0; i < FILTER_WORDS; i++) {
+        words[i] |= more[i];
+    }
+    into->from = into->until == 0 || f->from < into->from ? f->from : into->from;
+    into->until = higher(into->until, f->until);
+}
+
+static void
+filter_merge(struct removals *r, struct removals_bucket *b, enum filter_set set, unsigned from,
              unsigned into)
 {
-    struct filter *f = b->filter[is_learned];
-    uint64_t *words = filter_words(r, b, is_learned, into);
-
-    for (unsigned i = 0; i < FILTER_WORDS; i++) {
-        words[i] |= filter_words(r, b, is_learned, from)[i];
-    }
-    f[into].from = f[into].until == 0 || f[from].from < f[into].from ? f[from].from : f[into].from;
-    f[into].until = higher(f[into].until, f[from].until);
-    filter_clear(r, b, is_learned, from);
+    filter_unite(&b->filter[set][into], filter_words(r, b, set, into), &b->filter[set][from],
+                 filter_words(r, b, set, from));
+    filter_clear(r, b, set, from);
 }
 
 static bool
@@ -185,43 +192,77 @@ filter_is_old(const struct removals *r, const struct filter *f)
 /* Returns the filter for new keys.  A full one is replaced.  So is one with versions below the
  * horizon, if that merges none: it can then expire. */
 static unsigned
-filters_rotate(struct removals *r, struct removals_bucket *b, bool is_learned)
+filters_rotate(struct removals *r, struct removals_bucket *b, enum filter_set set)
 {
-    struct filter *f = b->filter[is_learned];
-    unsigned current = b->current[is_learned], next = current ^ 1;
+    struct filter *f = b->filter[set];
+    unsigned current = b->current[set], next = current ^ 1;
 
     if (f[current].bits < FILTER_FULL && !(filter_is_old(r, &f[current]) && f[next].until == 0)) {
         return current;
     }
     if (filter_is_old(r, &f[FILTER_MERGED]) && f[FILTER_OLDEST].until == 0) {
-        filter_merge(r, b, is_learned, FILTER_MERGED, FILTER_OLDEST);
+        filter_merge(r, b, set, FILTER_MERGED, FILTER_OLDEST);
     }
     if (f[next].until != 0) {
-        filter_merge(r, b, is_learned, next, FILTER_MERGED);
+        filter_merge(r, b, set, next, FILTER_MERGED);
     }
-    b->current[is_learned] = (uint8_t)next;
+    b->current[set] = (uint8_t)next;
     return next;
 }
 
-static void
-filters_add(struct removals *r, struct removals_bucket *b, const struct removal_note *word)
+static bool
+set_takes(const struct removals_bucket *b, enum filter_set set, const struct removal_note *word)
 {
-    bool is_learned = word->is_learned;
+    if (set != SET_STRICT) {
+        return !word->is_strict && word->is_learned == (set == SET_LEARNED);
+    }
+    /* Under other levels, the strict words are of no use, and any other may have a strict key. */
+    return b->digest != 0 && word->is_strict == (word->digest == b->digest);
+}
 
-    filters_expire(r, b, is_learned);
-    if (version_forget(r, word->version) ||
-        filters_match(r, b, is_learned, word) >= word->version) {
+static void
+filters_add(struct removals *r, struct removals_bucket *b, enum filter_set set,
+            const struct removal_note *word)
+{
+    if (!set_takes(b, set, word)) {
+        return;
+    }
+    filters_expire(r, b, set);
+    if (version_forget(r, word->version) || filters_match(r, b, set, word) >= word->version) {
         return;
     }
     unsigned which =
-        word->kind == REMOVAL_NOTE_OLD_WORD ? FILTER_OLDEST : filters_rotate(r, b, is_learned);
-    struct filter *f = &b->filter[is_learned][which];
-    uint64_t *bits = &filter_words(r, b, is_learned, which)[word->index % FILTER_WORDS];
+        word->kind == REMOVAL_NOTE_OLD_WORD ? FILTER_OLDEST : filters_rotate(r, b, set);
+    struct filter *f = &b->filter[set][which];
+    uint64_t *bits = &filter_words(r, b, set, which)[word->index % FILTER_WORDS];
 
     f->from = f->until == 0 || word->version < f->from ? word->version : f->from;
     f->until = higher(f->until, word->version);
     f->bits += (uint32_t)__builtin_popcountll(word->hash & ~*bits);
     *bits |= word->hash;
+}
+
+/* Locks the bucket, and returns the levels that it follows. After a change of those, any of its
+ * keys may be above level one. */
+static const struct pools *
+bucket_enter(struct removals *r, struct removals_bucket *b)
+{
+    spin_lock(&b->lock);
+    const struct pools *pools = atomic_load_explicit(&r->pools, memory_order_acquire);
+    uint32_t digest = pools != NULL ? pools->digest : 0;
+
+    for (unsigned i = 0; digest != b->digest && digest != 0 && i < SET_STRICT * FILTERS; i++) {
+        const struct filter *f = &b->filter[i / FILTERS][i % FILTERS];
+
+        if (f->until != 0) {
+            filter_unite(&b->filter[SET_STRICT][FILTER_MERGED],
+                         filter_words(r, b, SET_STRICT, FILTER_MERGED), f,
+                         filter_words(r, b, i / FILTERS, i % FILTERS));
+        }
+    }
+    b->at_one = digest == b->digest ? b->at_one : 0;
+    b->digest = digest;
+    return pools;
 }
 
 /* -- exact entries; the bucket is locked ------------------------------------------------------- */
@@ -232,6 +273,7 @@ entry_get(const struct removals_bucket *b, unsigned i)
     return (struct removal_note){ .kind = REMOVAL_NOTE_KEY,
                                   .is_learned = (b->learned >> i & 1) != 0,
                                   .touches = b->touches[i],
+                                  .digest = b->at_one >> i & 1 ? b->digest : 0,
                                   .hash = b->hash[i],
                                   .version = b->version[i] };
 }
@@ -240,6 +282,7 @@ static void
 entry_set(struct removals_bucket *b, unsigned i, const struct removal_note *key)
 {
     b->learned = (b->learned & ~(1u << i)) | (uint32_t)key->is_learned << i;
+    b->at_one = (b->at_one & ~(1u << i)) | (uint32_t)(key->digest == b->digest) << i;
     b->touches[i] = key->touches;
     b->hash[i] = key->hash;
     b->version[i] = key->version;
@@ -297,7 +340,9 @@ entries_add(struct removals *r, struct removals_bucket *b, const struct removal_
     word = word_of_key(out.hash);
     word.is_learned = out.is_learned;
     word.version = out.touches > 0 ? higher(out.version, now) : out.version;
-    filters_add(r, b, &word);
+    word.digest = out.digest;
+    filters_add(r, b, out.is_learned ? SET_LEARNED : SET_OWN, &word);
+    filters_add(r, b, SET_STRICT, &word);
 }
 
 /* -- notes ------------------------------------------------------------------------------------- */
@@ -311,7 +356,7 @@ key_add(struct removals *r, const struct removal_note *key, uint64_t now)
         return;
     }
     store_raise(&r->newest[removals_part(key->hash)], key->version);
-    spin_lock(&b->lock);
+    (void)bucket_enter(r, b);
     entries_add(r, b, key, now);
     spin_unlock(&b->lock);
 }
@@ -333,12 +378,15 @@ word_add(struct removals *r, const struct removal_note *word, uint64_t now)
 
     store_raise(&r->newest_word, word->version);
     for (; b <= last; b++) {
-        spin_lock(&b->lock);
-        /* Beside recent words, the old ones of several tables would overload a filter. */
-        bool is_old =
-            word->version + WORD_OLD < now && b->filter[word->is_learned][FILTER_OLDEST].until != 0;
-        here.kind = is_old ? REMOVAL_NOTE_OLD_WORD : word->kind;
-        filters_add(r, b, &here);
+        (void)bucket_enter(r, b);
+        for (enum filter_set set = 0; set < SETS; set++) {
+            /* Beside recent words, the old ones of several tables would overload a filter. */
+            bool is_old =
+                word->version + WORD_OLD < now && b->filter[set][FILTER_OLDEST].until != 0;
+
+            here.kind = is_old ? REMOVAL_NOTE_OLD_WORD : word->kind;
+            filters_add(r, b, set, &here);
+        }
         spin_unlock(&b->lock);
     }
 }
@@ -349,9 +397,9 @@ removals_clear(struct removals *r)
     for (struct removals_bucket *b = r->buckets; b < r->buckets + r->count; b++) {
         spin_lock(&b->lock);
         b->count = b->learned = 0;
-        for (unsigned i = 0; i < 2 * FILTERS; i++) {
-            if (b->filter[i % 2][i / 2].until != 0) {
-                filter_clear(r, b, i % 2, i / 2);
+        for (unsigned i = 0; i < SETS * FILTERS; i++) {
+            if (b->filter[i % SETS][i / SETS].until != 0) {
+                filter_clear(r, b, i % SETS, i / SETS);
             }
         }
         spin_unlock(&b->lock);
@@ -382,6 +430,7 @@ removals_add(struct removals *r, const struct removal_note *note, uint64_t now)
     case REMOVAL_NOTE_PREFIX: /* prefix_rules.h has those */
     case REMOVAL_NOTE_SCOPE_ENTRY:
     case REMOVAL_NOTE_SCOPE_FLUSH:
+    case REMOVAL_NOTE_RUN:
     case REMOVAL_NOTE_KINDS:
         break;
     }
@@ -394,7 +443,7 @@ floor_of(const struct removals *r, unsigned part)
 }
 
 struct removals_match
-removals_find(struct removals *r, uint64_t hash)
+removals_find(struct removals *r, struct slice key, uint64_t hash)
 {
     struct removal_note word = word_of_key(hash);
     struct removals_match m = { .floor = floor_of(r, removals_part(hash)) };
@@ -403,14 +452,20 @@ removals_find(struct removals *r, uint64_t hash)
         return m;
     }
     struct removals_bucket *b = bucket_of(r, hash);
-    spin_lock(&b->lock);
+    const struct pools *pools = bucket_enter(r, b);
     unsigned i = entry_find(b, hash);
     if (i < b->count) {
         m.exact = entry_get(b, i);
     }
     m.exact_above = b->count == EXACT ? b->version[entry_lowest(b)] : 0;
-    m.own = filters_match(r, b, false, &word);
-    m.learned = filters_match(r, b, true, &word);
+    m.own = filters_match(r, b, SET_OWN, &word);
+    m.learned = filters_match(r, b, SET_LEARNED, &word);
+    if (pools_digest_at_one(pools, key) != b->digest) {
+        uint64_t strict = filters_match(r, b, SET_STRICT, &word);
+
+        m.own = m.own < strict ? m.own : strict;
+        m.learned = m.learned < strict ? m.learned : strict;
+    }
     spin_unlock(&b->lock);
     return m;
 }
@@ -422,18 +477,20 @@ removals_newest(const struct removals *r, unsigned part)
 }
 
 static void
-filters_read(struct removals *r, struct removals_bucket *b, bool is_learned,
+filters_read(struct removals *r, struct removals_bucket *b, enum filter_set set,
              struct store_removals *ret)
 {
-    filters_expire(r, b, is_learned);
+    filters_expire(r, b, set);
     for (unsigned age = FILTERS; age-- > 0;) { /* the oldest first, as they were filled */
-        unsigned which = age >= FILTER_MERGED ? age : b->current[is_learned] ^ age;
-        const uint64_t *words = filter_words(r, b, is_learned, which);
+        unsigned which = age >= FILTER_MERGED ? age : b->current[set] ^ age;
+        const uint64_t *words = filter_words(r, b, set, which);
         struct removal_note word = {
             .kind = which >= FILTER_MERGED ? REMOVAL_NOTE_OLD_WORD : REMOVAL_NOTE_WORD,
-            .is_learned = is_learned,
+            .is_learned = set == SET_LEARNED,
+            .is_strict = set == SET_STRICT,
+            .digest = b->digest,
             .scale = r->scale,
-            .version = b->filter[is_learned][which].until,
+            .version = b->filter[set][which].until,
         };
 
         for (unsigned i = 0; word.version != 0 && i < FILTER_WORDS; i++) {
@@ -449,9 +506,20 @@ filters_read(struct removals *r, struct removals_bucket *b, bool is_learned,
 static void
 bucket_read(struct removals *r, struct removals_bucket *b, struct store_removals *ret)
 {
-    spin_lock(&b->lock);
-    filters_read(r, b, false, ret);
-    filters_read(r, b, true, ret);
+    (void)bucket_enter(r, b);
+    /* The strict words come first, so that a run that is cut short lacks none that it needs. */
+    if (b->digest != 0) {
+        ret->count = 1;
+        filters_read(r, b, SET_STRICT, ret);
+    }
+    filters_read(r, b, SET_OWN, ret);
+    filters_read(r, b, SET_LEARNED, ret);
+    if (b->digest != 0) {
+        ret->note[0] = (struct removal_note){ .kind = REMOVAL_NOTE_RUN,
+                                              .digest = b->digest,
+                                              .hash = ret->count - 1 };
+        ret->count = ret->count > 1 ? ret->count : 0;
+    }
     for (unsigned i = 0; i < b->count; i++) {
         if (b->touches[i] > 0 || !version_forget(r, b->version[i])) {
             ret->note[ret->count++] = entry_get(b, i);

@@ -10,6 +10,11 @@
  * and older ones are merged, so that doubts increase gradually and only for older versions.  What
  * other nodes have removed has filters of its own.
  *
+ * Where keys at level one are mixed with others, their evictions must not cast doubt on those. So a
+ * third, strict set of filters gets all keys that are not known to be at level one. A key above
+ * that level is in doubt only if these match too. Levels can change, and differ between nodes. So a
+ * note names its levels by a digest, and counts as strict unless that is the table's own.
+ *
  * Versions below the horizon are of no use to any node that is away.  They only raise one floor,
  * which casts doubt on all keys.  Release 0.2.0 knows nothing but floors, one for each of 4,096
  * parts of the keys; those are kept beside it.
@@ -19,6 +24,7 @@
  */
 #pragma once
 #include "store/store_replication.h"
+#include "types/pools.h"
 #include "types/removal_note.h"
 
 #include <stdatomic.h>
@@ -30,9 +36,10 @@ struct removals_bucket;
 
 struct removals {
     struct removals_bucket *buckets;
-    uint64_t *words; /* of all filters; untouched until a filter is needed */
-    uint32_t count;  /* of buckets; 0: there are only floors */
-    uint8_t scale;   /* that count, as in a note */
+    uint64_t *words;                   /* of all filters; untouched until a filter is needed */
+    uint32_t count;                    /* of buckets; 0: there are only floors */
+    uint8_t scale;                     /* that count, as in a note */
+    const struct pools *_Atomic pools; /* tells the levels; may be NULL */
     _Atomic uint64_t horizon;
     _Atomic uint64_t forgotten;           /* the floor of versions below the horizon */
     _Atomic uint64_t newest_word;         /* highest version of words from notes */
@@ -59,7 +66,7 @@ void removals_clear(struct removals *r);
 /* Takes a note; ignores one that is malformed.  now is the current version: a touch has no time
  * of its own, so it counts as that recent. */
 void removals_add(struct removals *r, const struct removal_note *note, uint64_t now);
-struct removals_match removals_find(struct removals *r, uint64_t hash);
+struct removals_match removals_find(struct removals *r, struct slice key, uint64_t hash);
 /* Returns a version that is not below any removal of a key in that part. */
 uint64_t removals_newest(const struct removals *r, unsigned part);
 /* See store_read_removals(). */

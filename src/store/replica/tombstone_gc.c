@@ -34,26 +34,46 @@ transit_time(const struct store *s)
     return s->config.tombstone_life * USEC_PER_SEC + s->config.clock_ahead_max;
 }
 
-static void
-removal_note(struct store_ctx *c, uint64_t hash, uint64_t version, uint16_t touches)
+struct removal_note
+store_key_note(const struct store *s, struct slice key, uint64_t hash, uint64_t version)
 {
-    struct removal_note key = {
-        .kind = REMOVAL_NOTE_KEY, .touches = touches, .hash = hash, .version = version
-    };
+    const struct pools *pools = atomic_load_explicit(&s->removals.pools, memory_order_acquire);
 
-    if (version > atomic_load_explicit(&c->store->lone_until, memory_order_relaxed)) {
+    return (struct removal_note){ .kind = REMOVAL_NOTE_KEY,
+                                  .digest = pools_digest_at_one(pools, key),
+                                  .hash = hash,
+                                  .version = version };
+}
+
+struct removal_note
+tombstone_gc_item_note(const struct store *s, const struct item *it)
+{
+    uint32_t meta = item_meta(it), len = meta_key_len(meta);
+    uint64_t room[KEY_MAX / 8 + 3];
+    struct slice key = slice_of(item_get_bytes(it, meta_key_at(meta), len, room), len);
+
+    return store_key_note(s, key, store_hash(key), item_load_version(it));
+}
+
+static void
+removal_note(struct store_ctx *c, struct removal_note key, uint16_t touches)
+{
+    key.touches = touches;
+    if (key.version > atomic_load_explicit(&c->store->lone_until, memory_order_relaxed)) {
         removals_add(&c->store->removals, &key, c->wall);
     }
 }
 
 void
-tombstone_gc_note(struct store_ctx *c, uint64_t hash, uint64_t version, bool deletion)
+tombstone_gc_note(const struct store_txn *t, uint64_t version, bool deletion)
 {
+    struct store_ctx *c = t->ctx;
+
     assert(version != 0);
     if (c->store->config.tombstone_life == 0) {
         return;
     }
-    removal_note(c, hash, version, 0);
+    removal_note(c, store_key_note(c->store, t->key, t->hash, version), 0);
     store_note_removed(c, version);
     metric_add(c->metrics, M_TOMBSTONES_PURGED, deletion);
 }
@@ -62,7 +82,7 @@ void
 tombstone_gc_note_record(struct store_ctx *c, uint64_t hash, const struct store_record *r)
 {
     if (c->store->config.tombstone_life != 0) {
-        removal_note(c, hash, r->version, (uint16_t)r->touches);
+        removal_note(c, store_key_note(c->store, r->key, hash, r->version), (uint16_t)r->touches);
         store_note_removed(c, r->version);
     }
 }
@@ -74,7 +94,7 @@ item_note(struct store_ctx *c, const struct item *it)
     enum store_found found = store_liveness(c->store, c->sec, it);
 
     if (found != STORE_FLUSHED) { /* the flush rejects all older records */
-        removal_note(c, store_hash_item(it), item_load_version(it), item_ext(it, meta).touches);
+        removal_note(c, tombstone_gc_item_note(c->store, it), item_ext(it, meta).touches);
     }
     store_note_removed(c, item_load_version(it));
     metric_add(c->metrics, M_TOMBSTONES_PURGED, found == STORE_MISS && meta_is_deletion(meta));
@@ -100,7 +120,7 @@ doubt_applies(uint64_t until, const struct store_record *r)
 enum tombstone_gc_verdict
 tombstone_gc_judge(struct store *s, uint64_t hash, const struct store_record *r)
 {
-    struct removals_match m = removals_find(&s->removals, hash);
+    struct removals_match m = removals_find(&s->removals, r->key, hash);
     bool own = !(r->ignores & STORE_DOUBTS_OWN) && doubt_applies(m.own, r);
     bool learned = !(r->ignores & STORE_DOUBTS_LEARNED) &&
                    (doubt_applies(m.learned, r) || doubt_applies(m.floor, r));
@@ -130,7 +150,7 @@ tombstone_gc_judge_transit(const struct store_ctx *c, uint64_t hash, const struc
     if (newest < r->version || (newest < r->as_of && !copy_may_miss_touches(r))) {
         return RECORD_CURRENT;
     }
-    struct removals_match m = removals_find(&s->removals, hash);
+    struct removals_match m = removals_find(&s->removals, r->key, hash);
     uint64_t doubt = m.own < m.exact_above ? m.own : m.exact_above;
     bool is_later = m.exact.version >= r->as_of && m.exact.version + span >= c->wall;
 
@@ -149,7 +169,7 @@ store_knows_newer(struct store *s, uint64_t hash, const struct store_record *rec
     if (removals_newest(&s->removals, removals_part(hash)) <= record->version) {
         return false;
     }
-    uint64_t removed = removals_find(&s->removals, hash).exact.version;
+    uint64_t removed = removals_find(&s->removals, record->key, hash).exact.version;
 
     return removed > record->version && removed < record->as_of;
 }
@@ -178,10 +198,8 @@ store_read_removals(struct store *s, uint64_t *cursor, struct store_removals *re
 bool
 store_removal_of(const struct store *s, const struct store_record *record, struct removal_note *ret)
 {
-    *ret = (struct removal_note){ .kind = REMOVAL_NOTE_KEY,
-                                  .touches = (uint16_t)record->touches,
-                                  .hash = store_hash(record->key),
-                                  .version = record->version };
+    *ret = store_key_note(s, record->key, store_hash(record->key), record->version);
+    ret->touches = (uint16_t)record->touches;
     return s->config.tombstone_life != 0 &&
            record->version >= atomic_load_explicit(&s->removals.horizon, memory_order_relaxed);
 }

@@ -152,7 +152,8 @@ txn_is_unverified(const struct store_txn *t)
 static bool
 txn_may_be_outdated(const struct store_txn *t, uint64_t as_of)
 {
-    struct store_record r = { .version = item_load_version(t->raw),
+    struct store_record r = { .key = t->key,
+                              .version = item_load_version(t->raw),
                               .touches = item_ext(t->raw, item_meta(t->raw)).touches,
                               .as_of = as_of,
                               .ignores = STORE_DOUBTS_OWN };

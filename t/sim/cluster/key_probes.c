@@ -350,7 +350,7 @@ __wrap_tombstone_gc_judge(struct store *s, uint64_t hash, const struct store_rec
 
     for (unsigned i = 0; key != KEY_ALL && i < r->host_count; i++) {
         if (r->host[i].node && r->host[i].node->store == s) {
-            uint64_t floor = removals_find(&s->removals, hash).floor;
+            uint64_t floor = removals_find(&s->removals, record->key, hash).floor;
             bool is_below = floor >= record->version && floor >= record->as_of;
 
             key_log_add(&r->history.key[key].log,

@@ -1,4 +1,5 @@
 #include "datafile.h"
+#include "disk/snapshot.h"
 #include "recovery_check.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -608,4 +609,46 @@ Test(recovery_scan, record_that_was_handed_off_leaves_no_note)
         cr_expect(eq(uint, removed, !is_handed_off));
         recovery_scan_free(scan);
     }
+}
+
+static void
+digests_count(void *arg, const struct removal_note *note)
+{
+    *(unsigned *)arg += note->kind != REMOVAL_NOTE_RUN && note->digest == 7;
+}
+
+/* Without them, evictions at level one would cast doubt on sessions after a restart. */
+Test(recovery_scan, notes_keep_their_digest_in_all_blocks_of_a_snapshot_and_in_the_log)
+{
+    enum { RUNS = 30, WORDS = 500 };
+    struct removal_note run = { .kind = REMOVAL_NOTE_RUN, .digest = 7, .hash = WORDS };
+    struct removal_note word = { .kind = REMOVAL_NOTE_WORD, .scale = 24, .hash = 1, .version = 5 };
+    struct removal_note key = { .kind = REMOVAL_NOTE_KEY, .digest = 7, .hash = 2, .version = 5 };
+    struct datafile f = datafile_begin(FILE_LOG, NODE, 1);
+    unsigned with_digest = 0, given = 0;
+    struct err_detail d = { "" };
+    struct recovery_scan *scan;
+    struct snapshot_sum sum;
+    struct snapshot *s;
+    struct datadir dir;
+    err_t error;
+    struct recovery_scan_config from = {
+        .dir = &dir, .now = NOW, .removed = digests_count, .arg = &with_digest
+    };
+
+    cr_assert(zero(int, (int)datadir_open(&disk.vfs, NODE, "one", &dir, &d)), "%s", d.text);
+    cr_assert(zero(int, (int)snapshot_begin(&dir, 1, &s, &d)), "%s", d.text);
+    for (unsigned i = 0; i < RUNS * (WORDS + 2); i++) { /* one word after each run is not of it */
+        cr_assert(zero(int, (int)snapshot_add_removal(s, i % (WORDS + 2) == 0 ? &run : &word, &d)));
+    }
+    cr_assert(zero(int, (int)snapshot_end(&s, &(struct block){ 0 }, &sum, &d)), "%s", d.text);
+    datafile_open(&f);
+    entry_write_removal(&key, datafile_room(&f, BLOCK_NOTE));
+    datafile_end_block(&f, BLOCK_ENTRIES, 0);
+    put(&f);
+    cr_assert(zero(int, (int)recovery_scan_open(&from, &scan, &d)), "%s", d.text);
+    while (recovery_scan_step(scan, given_count, &given, &error, &d)) {
+    }
+    cr_expect(eq(uint, with_digest, RUNS * WORDS + 1));
+    recovery_scan_free(scan);
 }

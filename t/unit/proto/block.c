@@ -242,6 +242,36 @@ Test(block, entries_come_back_and_cut_ones_do_not)
     }
 }
 
+/* Releases 0.3.0 and 0.4.0 read 16 bits of a KEY's index, and no word of a scale above 95. */
+Test(block, digests_and_strict_words_use_bits_that_older_releases_ignore)
+{
+    static const struct {
+        struct removal_note note;
+        const char *head;
+    } row[] = {
+        { { .kind = REMOVAL_NOTE_KEY, .touches = 0x102, .digest = 0xabcdef },
+          "\xff\xff\x01\xab\x02\x01\xef\xcd" },
+        { { .kind = REMOVAL_NOTE_RUN, .digest = 0xabcdef }, "\xff\xff\x07\xab\x00\x00\xef\xcd" },
+        { { .kind = REMOVAL_NOTE_WORD, .is_strict = true, .scale = 24, .index = 9 },
+          "\xff\xff\x02\x98\x09\x00\x00\x00" },
+        { { .kind = REMOVAL_NOTE_PREFIX, .scale = 200 }, "\xff\xff\x04\xc8\x00\x00\x00\x00" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        const struct removal_note *n = &row[i].note;
+        char bytes[BLOCK_NOTE];
+        struct slice in = slice_of(bytes, sizeof bytes);
+        struct entry e;
+
+        entry_write_removal(n, bytes);
+        cr_expect(memcmp(bytes, row[i].head, 8) == 0, "row %zu", i);
+        cr_assert(eq(int, entry_read(&in, &e), BLOCK_OK));
+        cr_expect(e.removal.digest == n->digest && e.removal.touches == n->touches &&
+                      e.removal.is_strict == n->is_strict && e.removal.scale == n->scale,
+                  "row %zu", i);
+    }
+}
+
 /* Between nodes a value may come later; in a file there is no later. */
 Test(block, a_value_in_parts_is_damage)
 {

@@ -50,6 +50,33 @@ Test(pools_file, files_with_one_meaning_have_one_text)
     cr_expect(normal("# none\n", NULL) == NULL && why.text[0] == '\0');
 }
 
+/* Notes in files and from other nodes carry the digest. */
+Test(pools_file, digest_tells_which_keys_are_at_level_one)
+{
+    static const struct {
+        const char *text, *rules;
+        enum { NONE, SAME, OTHER } digest;
+    } row[] = {
+        { "a prefix=s level=all", NULL, SAME },
+        { "renamed prefix=s level=quorum reserve=5%", NULL, SAME },
+        { "", "s=all", SAME },
+        { "a prefix=t level=all", NULL, OTHER },
+        { "a prefix=s level=all\nb prefix=s1 level=one", NULL, OTHER },
+        { "a prefix=s reserve=5%", NULL, NONE },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        struct pools *p = table(row[i].text, row[i].rules, NULL);
+
+        cr_expect_eq(p->digest == 0         ? NONE
+                     : p->digest == 7644754 ? SAME
+                                            : OTHER,
+                     row[i].digest, "%s: %u", row[i].text, p->digest);
+        cr_expect_eq(pools_digest_at_one(p, SLICE("page")), p->digest);
+        pools_free(p);
+    }
+}
+
 Test(pools_file, each_error_names_its_line_and_cause)
 {
     static const char *const row[][2] = {

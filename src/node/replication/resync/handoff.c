@@ -265,9 +265,8 @@ record_is_given_up(const struct request *offer, const struct record *r)
 static void
 record_drop(struct worker *w, const struct record *r)
 {
-    struct removal_note note = { .kind = REMOVAL_NOTE_KEY,
-                                 .hash = store_hash(r->key),
-                                 .version = r->version };
+    struct removal_note note =
+        store_key_note(w->node->store, r->key, store_hash(r->key), r->version);
 
     if (r->tombstone && view_holds(w->view, r->key, note.hash)) {
         store_learn_removal(w->ctx, &note);

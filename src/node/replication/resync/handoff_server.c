@@ -68,10 +68,10 @@ doubts_to_ignore(const struct offer *o, const struct record *r, uint64_t hash)
 }
 
 static void
-removal_log(const struct worker *w, uint64_t hash, uint64_t version)
+removal_log(const struct worker *w, const struct record *r)
 {
     if (w->node->wal) {
-        wal_buffer_put_note(w->node->wal, w->index, hash, version);
+        wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r->key, r->version);
     }
 }
 
@@ -125,7 +125,7 @@ record_leave(const struct offer *o, const struct record *r, struct store_record 
         !store_decline(w->ctx, &here)) {
         return false;
     }
-    removal_log(w, hash, r->version);
+    removal_log(w, r);
     if (v->next != v->ring || view_replicas(v, r->key, hash, replica) > 2) {
         older_values_remove(o, r);
     }
@@ -150,7 +150,7 @@ record_is_declined(const struct offer *o, const struct record *r, struct store_r
         !store_decline(w->ctx, &here)) {
         return false;
     }
-    removal_log(w, store_hash(r->key), r->version);
+    removal_log(w, r);
     here = store_tombstone_over(w->ctx, r->key, r->version - 1);
     here.only_over = true;
     replicate_relay(w, &here, VIEW_NO_NODE); /* a further replica may have an older value */
@@ -261,7 +261,7 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         return PEER_OFFER_DROP;
     case STORE_REFUSED:
         if (here.expires != 0 && here.expires <= store_seconds(w->ctx)) {
-            removal_log(w, hash, r->version);
+            removal_log(w, r);
             older_values_remove(o, r);
         }
         return PEER_OFFER_DROP;

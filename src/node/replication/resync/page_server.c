@@ -199,13 +199,13 @@ page_fill(struct page *p, struct slice hashes)
 /* Writes the next removals, which come last to cover what was lost while the pages were read.
  * Returns true at their end. */
 static bool
-removals_write(struct worker *w, const struct peer_frame *asked, uint64_t *cursor)
+removals_write(struct worker *w, uint16_t to, const struct peer_frame *asked, uint64_t *cursor)
 {
     uint64_t at = *cursor - CURSOR_REMOVALS;
     bool end = true;
 
     if (asked->flags & PEER_WITH_REMOVALS) {
-        end = removal_sync_write(w, asked->id, &at);
+        end = removal_sync_write(w, to, asked->id, &at);
     } else {
         removal_sync_write_floors(w, asked->id);
     }
@@ -295,7 +295,7 @@ page_write(struct page *p, struct slice hashes, usec_t heard)
         return true;
     }
     if ((f->flags & PEER_WITH_FLOORS) && cursor >= CURSOR_REMOVALS) {
-        bool is_last = removals_write(w, f, &cursor);
+        bool is_last = removals_write(w, p->query.target, f, &cursor);
 
         page_end(p, cursor, is_last);
         return true;

@@ -13,19 +13,29 @@
 #define READS_MAX  256u                         /* calls of store_read_removals() for one frame */
 #define FLOORS_MAX 2048u                        /* in one frame */
 
-/* Fills a body with the next notes, up to about so many exact ones. Returns true after the last. */
+struct receiver {
+    uint16_t at;       /* in the view */
+    unsigned keys_max; /* it gets about so many exact notes in a frame */
+};
+
+/* Fills a body with the next notes. Returns true after the last. */
 static bool
-body_fill(struct worker *w, struct peer_frame *f, char *body, uint64_t *cursor, unsigned key_limit)
+body_fill(struct worker *w, struct peer_frame *f, char *body, uint64_t *cursor, struct receiver to)
 {
+    bool has_digests = to.at != VIEW_NO_NODE && member_can(&w->view->node[to.at].info, CAN_DIGESTS);
     struct store_removals some;
     unsigned keys = 0;
 
     for (unsigned n = 0;
-         n < READS_MAX && keys < key_limit && f->count + STORE_REMOVALS_MAX <= NOTES_MAX; n++) {
+         n < READS_MAX && keys < to.keys_max && f->count + STORE_REMOVALS_MAX <= NOTES_MAX; n++) {
         if (!store_read_removals(w->node->store, cursor, &some)) {
             return true;
         }
         for (unsigned i = 0; i < some.count; i++) {
+            if (!has_digests && (some.note[i].is_strict || some.note[i].kind == REMOVAL_NOTE_RUN)) {
+                continue;
+            }
+            some.note[i].digest = has_digests ? some.note[i].digest : 0;
             entry_write_removal(&some.note[i], body + f->body_len);
             f->count++;
             f->body_len += BLOCK_NOTE;
@@ -52,7 +62,7 @@ struct proof {
     struct worker *w;
     struct replica_apply *in;
     const struct peer_frame *frame;
-    struct removal_note note;
+    struct removal_note note, run;
 };
 
 /* Deletes a value that the note outdates. A replica does so only for an invalidation. */
@@ -81,6 +91,7 @@ value_judge(void *arg, const struct store_record *r, uint8_t class_id)
 static void
 note_apply(struct proof *p)
 {
+    removal_note_follow(&p->run, &p->note);
     if (removal_note_is_rule(&p->note)) {
         prefix_sync_learn(p->w, &p->note);
         return;
@@ -94,11 +105,11 @@ note_apply(struct proof *p)
 /* -- at the end of a resync -------------------------------------------------------------------- */
 
 bool
-removal_sync_write(struct worker *w, uint64_t id, uint64_t *cursor)
+removal_sync_write(struct worker *w, uint16_t to, uint64_t id, uint64_t *cursor)
 {
     struct peer_frame f = { .type = PEER_REMOVALS, .id = id, .ring = store_last_version(w->ctx) };
     char *head = w->tx + w->tx_used;
-    bool is_last = body_fill(w, &f, head + PEER_HEADER, cursor, NOTES_MAX);
+    bool is_last = body_fill(w, &f, head + PEER_HEADER, cursor, (struct receiver){ to, NOTES_MAX });
 
     peer_write_header(&f, head);
     w->tx_used += PEER_HEADER + f.body_len;
@@ -176,13 +187,14 @@ bool
 removal_sync_push(struct link *l, uint64_t id, uint64_t *cursor, bool *ret_is_last)
 {
     struct worker *w = l->peers->worker;
+    uint16_t to = view_find(w->view, l->node);
     struct peer_frame f = { .type = PEER_REMOVALS,
                             .id = id,
                             .ring = w->view->ring_digest,
-                            .origin = stand_in_origin(w, view_find(w->view, l->node)) };
+                            .origin = stand_in_origin(w, to) };
     char body[NOTES_MAX * BLOCK_NOTE];
 
-    *ret_is_last = body_fill(w, &f, body, cursor, INVALIDATION_KEYS_MAX);
+    *ret_is_last = body_fill(w, &f, body, cursor, (struct receiver){ to, INVALIDATION_KEYS_MAX });
     return link_send_frame(l, &f, body);
 }
 

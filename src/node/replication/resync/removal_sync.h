@@ -22,8 +22,9 @@
 struct link;
 
 /* Appends a frame of notes for RESYNC id to the worker's replies: PEER_BODY_MAX bytes at most.
- * *cursor starts at 0. Returns true after the last notes. */
-bool removal_sync_write(struct worker *w, uint64_t id, uint64_t *cursor);
+ * to is the requester's index in the view. *cursor starts at 0. Returns true after the last notes.
+ */
+bool removal_sync_write(struct worker *w, uint16_t to, uint64_t id, uint64_t *cursor);
 /* The same for a node without CAN_REMOVALS: all floors, in 64 KiB at most. */
 void removal_sync_write_floors(struct worker *w, uint64_t id);
 /* Handles REMOVALS or FLOORS in the reply to a RESYNC. Tombstones are merged through `in`, so the

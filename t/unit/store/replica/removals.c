@@ -2,6 +2,7 @@
 #include "engine.h"
 
 #include "proto/block.h"
+#include "store/store_pools.h"
 #include "store/store_replication.h"
 
 #define MIB     (UINT64_C(1) << 20)
@@ -66,6 +67,7 @@ refused(struct engine *e, const char *prefix, uint64_t count, uint64_t as_of, un
 static void
 transfer(struct engine *from, struct engine *to, bool is_restart)
 {
+    struct removal_note run = { 0 };
     struct store_removals some;
     char bytes[BLOCK_NOTE];
     struct entry entry;
@@ -78,6 +80,7 @@ transfer(struct engine *from, struct engine *to, bool is_restart)
             if (entry_read(&in, &entry) != BLOCK_OK) {
                 cr_assert_fail("a note is not readable");
             }
+            removal_note_follow(&run, &entry.removal);
             if (is_restart) {
                 store_resume_removal(to->store, &entry.removal, to->now);
             } else {
@@ -209,6 +212,94 @@ Test(removals, overloaded_filters_of_other_nodes_spare_a_later_absence, LONG_ONL
     cr_expect_leq(lost, 5, "%.2f %%", lost);
     cr_expect_eq(refused(&next, "new0-", 20000, left, 0), 100);
     engine_fini(&next);
+}
+
+#define ENDED 10000u /* more than are noted exactly */
+#define FLOOD 300000u
+
+/* Returns a table with "sess" at level all, or with "page" too. */
+static const struct pools *
+levels(bool has_pages)
+{
+    static struct pool pool[] = {
+        { .name = "default" },
+        { .name = "strict", .has_level = true, .level = WRITE_LEVEL_ALL },
+    };
+    static struct pool_prefix prefix[] = { { { "page", 4 }, 1 }, { { "sess", 4 }, 1 } };
+    static struct pools table[2];
+    const struct prefix_map_entry entry[] = { { prefix[0].bytes, 1 }, { prefix[1].bytes, 1 } };
+    struct pools *t = &table[has_pages];
+
+    if (t->pool == NULL) {
+        *t = (struct pools){ .pool = pool,
+                             .id_count = 2,
+                             .prefix = prefix + !has_pages,
+                             .prefix_count = 1u + has_pages,
+                             .digest = POOLS_DIGEST_MAX - has_pages };
+        cr_assert(prefix_map_init(&t->map, entry + !has_pages, t->prefix_count));
+    }
+    return t;
+}
+
+/* Ends sessions, and then removes enough keys at level one to fill the filters. */
+static uint64_t
+begin_flooded(struct engine *e)
+{
+    begin(e, 32);
+    store_set_pools(e->store, levels(false));
+    uint64_t left = now(e) - 10 * SECOND;
+
+    remove_many(e, "sess-ended", ENDED, left);
+    remove_many(e, "page", FLOOD, left + ENDED);
+    return left;
+}
+
+Test(removals, flood_at_level_one_casts_no_doubt_on_other_levels)
+{
+    struct engine e[3];
+    uint64_t left = begin_flooded(&e[0]);
+
+    for (unsigned i = 1; i < 3; i++) { /* after a restart, and on a larger node that learns */
+        begin(&e[i], UINT64_C(32) * i);
+        store_set_pools(e[i].store, levels(false));
+        transfer(&e[i - 1], &e[i], i == 1);
+    }
+    for (unsigned i = 0; i < 3; i++) {
+        cr_expect_gt(refused(&e[i], "page-kept", SAMPLES, left, 0), 2, "store %u", i);
+        cr_expect_lt(refused(&e[i], "sess-kept", SAMPLES, left, 0), 0.02, "store %u", i);
+        cr_expect_eq(refused(&e[i], "sess-ended", ENDED, left, 0), 100, "store %u", i);
+        cr_expect_eq(refused(&e[i], "page", FLOOD, left, 0), 100, "store %u", i);
+    }
+    engine_fini(&e[2]);
+    engine_fini(&e[1]);
+    engine_fini(&e[0]);
+}
+
+Test(removals, removal_at_level_one_counts_under_other_levels)
+{
+    struct engine e, other, plain, back;
+    uint64_t left = begin_flooded(&e);
+
+    begin(&other, 32);
+    store_set_pools(other.store, levels(true));
+    transfer(&e, &other, false);
+    remove_many(&other, "more", FLOOD / 10, left + SECOND); /* no note stays exact */
+    cr_expect_eq(refused(&other, "page", FLOOD, left, 0), 100, "the receiver's levels differ");
+
+    begin(&plain, 32);
+    transfer(&e, &plain, false);
+    begin(&back, 32);
+    store_set_pools(back.store, levels(false));
+    transfer(&plain, &back, false);
+    cr_expect_eq(refused(&back, "sess-ended", ENDED, left, 0), 100, "the sender has no levels");
+
+    store_set_pools(e.store, levels(true));
+    remove_many(&e, "more", FLOOD / 10, left + SECOND);
+    cr_expect_eq(refused(&e, "page", FLOOD, left, 0), 100, "the levels have changed");
+    engine_fini(&back);
+    engine_fini(&plain);
+    engine_fini(&other);
+    engine_fini(&e);
 }
 
 Test(removals, touch_that_made_a_key_expire_outdates_the_untouched_record)

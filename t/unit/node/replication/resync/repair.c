@@ -663,6 +663,50 @@ Test(repair, doubt_from_before_a_complete_ring_change_spares_the_key_of_other_ow
     }
 }
 
+/* FORMER has removed so many keys at level one that its filters match most others. */
+Test(repair, removals_at_level_one_delete_no_key_at_all_and_leave_no_doubt_on_it)
+{
+    enum { KEYS = 200, FLOOD = 300000 };
+    unsigned cursor = 0, kept = 0, doubted = 0;
+
+    level = "write_levels=key=all";
+    end();
+    begin();
+    struct worker *w = m.node[FORMER].worker;
+    uint64_t version = store_version_at(w->node->store, w->now - SEC);
+
+    for (unsigned i = 0; i < KEYS; i++) {
+        key_next(&cursor);
+        put(NEXT, "a", version);
+    }
+    put(FORMER, "b", version + 256); /* only the last key is outdated */
+    evict();
+    for (unsigned n = 0; n < FLOOD; n++) {
+        sprintf(key, "page%u", n);
+        store_drop_outdated(w->ctx, key_slice(), store_hash(key_slice()), version + 512 + n);
+    }
+    w->node->delivered_until = 0; /* no report has proved that all nodes had the writes */
+    m.is_behind[NEXT] = true;
+    m.sure_until = m.degraded_at = w->now;
+    m.lag = VIEW_LAG_ANY;
+    take_over(true);
+    resync_await();
+    cursor = 0;
+    for (unsigned i = 0; i < KEYS; i++) {
+        key_next(&cursor);
+        kept += has_value(NEXT);
+    }
+    cr_expect_eq(kept, KEYS - 1, "%u", kept);
+    cr_expect(!has_value(NEXT));
+    for (unsigned i = 0; i < KEYS; i++) {
+        key_next(&cursor);
+        struct store_record r = { .key = key_slice(), .version = version };
+
+        doubted += store_decide_handoff(m.node[NEXT].worker->ctx, &r) == STORE_PURGED;
+    }
+    cr_expect_eq(doubted, 0, "NEXT has learned doubts on %u keys", doubted);
+}
+
 /* A full replica has evicted most of its copies, so its doubts would delete their keys. */
 Test(repair, evicted_copy_deletes_its_key_only_if_a_node_may_have_missed_that_write)
 {
