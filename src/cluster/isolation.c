@@ -196,3 +196,14 @@ isolation_holds(const struct view *v)
     return v->is_gateway ||
            (v->self != VIEW_NO_NODE && v->node[v->self].info.search != SEARCH_DONE);
 }
+
+bool
+isolation_lacks_seeds(const struct view *v)
+{
+    for (uint16_t i = 0; !v->is_gateway && isolation_holds(v) && i < v->count; i++) {
+        if (v->node[i].state < MEMBER_DEAD && v->node[i].info.search == SEARCH_MINORITY) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -46,3 +46,6 @@ enum cluster_join isolation_judge_seeds(const struct isolation *s, const struct 
 const struct addr *isolation_find_stopped_seed(const struct isolation *s, const struct view *v);
 /* True if this node is isolated. On a gateway: if all live nodes that it knows are. */
 bool isolation_holds(const struct view *v);
+/* True if this node is isolated because it or a live peer has reached too few seeds, and not only
+ * for a short wait. The real cluster may then be granting the same locks. */
+bool isolation_lacks_seeds(const struct view *v);

@@ -1,4 +1,5 @@
 #include "cluster/quorum_status.h"
+#include "cluster/isolation.h"
 #include "cluster/ring_plan.h"
 #include "cluster/view_quorum.h"
 
@@ -65,7 +66,8 @@ quorum_status_of(const struct view *v)
         s.orphaned = view_quorum_orphaned_count(v);
     }
     s.is_pending = !s.has_lease || !q->is_agreed || q->is_overdue;
-    if (q->lacks_lease || q->is_overdue || s.orphaned > 0 || replicas_are_few(v)) {
+    if (q->lacks_lease || q->is_overdue || s.orphaned > 0 || replicas_are_few(v) ||
+        isolation_lacks_seeds(v)) {
         s.keys = QUORUM_STATUS_REFUSED;
     } else {
         s.keys = s.is_pending ? QUORUM_STATUS_WAITING : QUORUM_STATUS_SERVED;

@@ -294,6 +294,9 @@ cluster_rules_quorum(struct slice cluster)
     if (2 * stat_rows_number(cluster, "alive") <= stat_rows_number(cluster, "replicas")) {
         return FINDING_quorum_few_nodes;
     }
+    if (stat_rows_says(cluster, "isolated", "yes")) {
+        return FINDINGS; /* the finding on that has the remedy */
+    }
     if (stat_rows_number(cluster, "orphaned") > 0) {
         return stat_rows_says(cluster, "dead", "0") ? FINDING_quorum_resyncs
                                                     : FINDING_quorum_orphaned;

@@ -81,6 +81,23 @@ def nodes_that_find_only_each_other_are_isolated():
                 is_well(node, f"process {node.index} after the correction", alive="5")
 
 
+def isolated_nodes_grant_no_lock():
+    def locks(node):
+        return {node.once(b"set lock%d 0 0 1\r\nx\r\n" % number) for number in range(20)}
+
+    refused = {b"SERVER_ERROR too few nodes that hold the key can be reached\r\n"}
+    with site(write_levels="lock=quorum") as c:
+        c.add(join=at(*free_ports(1)))
+        c.add()
+        c.agree()
+        for node in c.running():
+            is_isolated(node, f"node {node.index}", epoch_pending="no", quorum="refused")
+            tap.is_(locks(node), refused, "it refuses all locks")
+            tap.is_(node.once(b"set page 0 0 1\r\nx\r\n"), b"STORED\r\n", "but no other key")
+        set_join(c.node(0), c.seeds(None))
+        tap.ok(poll(lambda: locks(c.node(0)) == {b"STORED\r\n"}), "until the seeds are right")
+
+
 def first_start_needs_most_seeds():
     ports = free_ports(3)
     with site(join=at(*ports)) as c:
@@ -244,6 +261,7 @@ if __name__ == "__main__":
         [
             useless_seeds_isolate_until_the_node_is_its_own,
             nodes_that_find_only_each_other_are_isolated,
+            isolated_nodes_grant_no_lock,
             first_start_needs_most_seeds,
             stale_seeds_show_and_can_be_replaced,
             remembered_members_serve_as_seeds,

@@ -1,4 +1,5 @@
 #include "node/replication/quorum.h"
+#include "cluster/isolation.h"
 #include "cluster/view_quorum.h"
 #include "node/peer/peers.h"
 #include "store/store_replication.h"
@@ -81,7 +82,8 @@ quorum_check(const struct worker *w, const struct command *c)
     bool has_replicas = replicas_suffice(w, c);
     unsigned group;
 
-    if (!has_replicas && (!q->has_leases || !replacement_is_near(w, c))) {
+    if (isolation_lacks_seeds(w->view) ||
+        (!has_replicas && (!q->has_leases || !replacement_is_near(w, c)))) {
         return QUORUM_REFUSE;
     }
     if (!q->has_leases) {

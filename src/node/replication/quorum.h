@@ -3,6 +3,7 @@
  *
  * It needs a lease, an agreed ring for the key (cluster/consensus.h), and links to more than half
  * of the key's replicas. While the cluster has no voters, a majority by gossip counts instead.
+ * Nodes that have not found their cluster (cluster/isolation.h) are no majority.
  *
  * All calls: the worker's thread, with a view. Tested in t/unit/node/replication/quorum.c.
  */

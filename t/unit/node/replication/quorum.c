@@ -102,6 +102,28 @@ Test(quorum, without_a_majority_only_quorum_keys_are_refused)
     cr_expect(gets("STORED\r\n"));
 }
 
+Test(quorum, nodes_that_lack_their_seeds_refuse_quorum_keys)
+{
+    static const struct {
+        enum member_search own, peer;
+        const char *reply, *why;
+    } row[] = {
+        { SEARCH_MINORITY, SEARCH_MAJORITY, TOO_FEW, "too few of its seeds answer" },
+        { SEARCH_MAJORITY, SEARCH_MINORITY, TOO_FEW, "its seed has found no cluster" },
+        { SEARCH_MAJORITY, SEARCH_MAJORITY, "STORED\r\n", "a new cluster waits for calls" },
+        { SEARCH_DONE, SEARCH_MINORITY, "STORED\r\n", "a new node joins the cluster" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        struct view *v = m.node[0].node->view;
+
+        v->node[v->self].info.search = (uint8_t)row[i].own;
+        v->node[(v->self + 1) % v->count].info.search = (uint8_t)row[i].peer;
+        say("set", key, " 0 0 1\r\n1");
+        cr_expect(gets(row[i].reply), "%s", row[i].why);
+    }
+}
+
 Test(quorum, command_waits_for_the_epoch_until_it_is_overdue)
 {
     agree(false);
