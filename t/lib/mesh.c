@@ -312,8 +312,12 @@ wire_out(struct mesh *m, unsigned from, unsigned to)
     int count;
 
     if (session_has_work(x->peer)) {
+        size_t unsent = session_tx_bytes(x->peer);
+
         session_resume(x->peer, m->node[to].now);
-        return true;
+        /* It may be waiting for room for its replies. */
+        return !m->mute[from][to] || !session_has_work(x->peer) ||
+               session_tx_bytes(x->peer) != unsent;
     }
     count = link_tx(x->link, iov, SPANS);
     if (count == 0) {

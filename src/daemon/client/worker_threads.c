@@ -27,7 +27,6 @@
 #include "node/core/worker.h"
 #include "node/flash/flash_admit.h"
 #include "node/node_setup.h"
-#include "node/peer/peers.h"
 #include "node/session/session.h"
 #include "node/session/worker_turn.h"
 #include "node/stats/slow_commands.h"
@@ -118,7 +117,7 @@ static void
 thread_on_deadline(struct ev_loop *ev, struct ev_timer *w, int events)
 {
     struct thread *t = w->data;
-    bool is_behind = t->worker->peers != NULL && peers_are_behind(t->worker->peers);
+    bool is_behind = session_any_is_behind(t->worker);
 
     (void)events;
     if (is_behind && t->overtime++ < OVERTIME_SECONDS) {

@@ -46,13 +46,14 @@ quiet_reply_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
 }
 
 /* Handles a command that a congested link has kept, and that may or may not have run. Its client
- * may never hear of that, so a miss is safer than the old value. A lock stays: it may be another's. */
+ * may never hear of that, so a miss is safer than the old value. A lock stays, because another
+ * client may hold it by now. */
 static __attribute__((cold, noinline)) void
 retry_invalidate(struct exec_ctx *x, const struct command *c, usec_t tried_at)
 {
     struct command delete = { .op = OP_DELETE, .key = c->key, .hash = c->hash };
-    bool replaces = c->op == OP_DELETE || c->op == OP_META_DELETE ||
-                    (c->quiet && (c->op == OP_SET || (c->op == OP_META_SET && (c->meta.has & META_BIT('M')) == 0)));
+    bool sets = c->op == OP_SET || (c->op == OP_META_SET && (c->meta.has & META_BIT('M')) == 0);
+    bool replaces = c->op == OP_DELETE || c->op == OP_META_DELETE || (c->quiet && sets);
     struct reply r = { 0 };
 
     if (replaces && c->cas == 0 && x->acks.level != WRITE_LEVEL_QUORUM &&

@@ -190,6 +190,12 @@ session_poll(struct worker *w)
 }
 
 bool
+session_any_is_behind(const struct worker *w)
+{
+    return w->peers && peers_are_behind(w->peers);
+}
+
+bool
 session_tx_precedes_links(const struct session *s)
 {
     const struct peers *p = s->client_state.worker->peers;

@@ -34,6 +34,8 @@ struct session *session_of(struct client *d);
 /* Ends the waits for the log, flash, logins and buffers (blocked.h) that are over. Call once at
  * the end of a loop iteration, so that a client that blocks again cannot starve the others. */
 void session_poll(struct worker *w);
+/* True if commands of the worker's sessions wait because other nodes are overloaded. */
+bool session_any_is_behind(const struct worker *w);
 /* Takes the next session that has new replies or may continue. Returns NULL if there is none. The
  * driver must flush it and call session_park() now, because it may hold the worker's buffers. */
 struct session *session_next_woken(struct worker *w);

@@ -337,6 +337,48 @@ Test(overload, kept_delete_keeps_later_commands_of_its_client_but_no_get_of_anot
     cr_expect(has_got(&other, "NOT_FOUND\r\nEND\r\nSTORED\r\n"));
 }
 
+Test(overload, get_of_a_new_connection_counts_as_large_as_earlier_first_replies)
+{
+    begin("replicas=1");
+    SAY(&other, "set %s 0 0 40000\r\n%40000d\r\n", remote, 1);
+    for (unsigned i = 0; i < 3; i++) {
+        mesh_pump(&mesh);
+        SAY(&crowd[i], "get %s\r\n", remote);
+    }
+    mesh_pump(&mesh);
+    mesh.deaf[0][1] = true;
+    for (unsigned i = 3; i < CROWD; i++) {
+        char key[64];
+
+        mesh_key(&mesh, 1, "k", i, key);
+        SAY(&crowd[i], "get %s\r\n", key);
+    }
+    cr_expect(waits(&crowd[CROWD - 1]));
+}
+
+Test(overload, primary_that_is_slow_to_send_its_replies_expires_no_delete)
+{
+    begin("replicas=1");
+    mesh.node[0].settings.cluster.peer_timeout = 100 * USEC_PER_MSEC;
+    SAY(&other, "set %s 0 0 40000\r\n%40000d\r\nset %s 0 0 1\r\n0\r\n", remote, 1, second);
+    mesh_pump(&mesh);
+    mesh.mute[0][1] = true;
+    mesh.wire[0][1].link->congested_until = mesh.node[0].now + LINK_CONGESTED_FOR;
+    mesh.wire[0][1].link->window[0].growth = 1 << 30;
+    for (unsigned i = 0; i < 8 * CROWD; i++) {
+        SAY(&crowd[i % CROWD], "mg %s v\r\n", remote);
+    }
+    SAY(&other, "delete %s\r\n", second);
+    mesh_pump(&mesh);
+    cr_assert(mesh.wire[0][1].peer->client_state.in.rest.len > 0, "the primary has paused");
+    for (unsigned i = 0; i < 8; i++) {
+        mesh_wait(&mesh, 50 * USEC_PER_MSEC);
+    }
+    mesh.mute[0][1] = false;
+    mesh_pump(&mesh);
+    cr_expect(has_got(&other, "STORED\r\nSTORED\r\nDELETED\r\n"));
+}
+
 Test(overload, delete_fails_if_its_primary_does_not_answer_at_all)
 {
     begin("replicas=1");
