@@ -146,7 +146,7 @@ bool peer_read_hello(const char in[PEER_HELLO], struct peer_hello *ret);
 #define PEER_MAGIC    0xb7 /* first byte of every frame; no other protocol begins with it */
 #define PEER_HEADER   40u  /* bytes */
 #define PEER_BODY_MAX (60u << 10) /* bytes */
-#define PEER_KEPT_MS 10000 /* a congested link adds this to the age of a retry */
+#define PEER_KEPT_MS 10000 /* added to the age of a retry that overload has kept */
 #define PEER_INLINE_MAX (48u << 10) /* bytes of an inline value; longer ones are sent in PARTs */
 
 enum peer_type {

@@ -183,6 +183,7 @@ command_add(struct request *r, unsigned i, const struct frame_iter_walk *k, stru
     l->open_frame->turned_away = r->turned_away;
     l->open_frame->is_hearsay = l->open_frame->is_hearsay || is_hearsay;
     l->open_frame->is_unsure = l->open_frame->is_unsure || r->is_unsure;
+    l->open_frame->is_kept = l->open_frame->is_kept || r->is_kept;
     link_stats_add(l->row, PEER_ROW_RETRIES, 1);
     if (r->item) {
         forward_retry_add_value(l, r->item);

@@ -320,10 +320,9 @@ static void
 frame_head(struct link *l, struct request *r)
 {
     const struct worker *w = l->peers->worker;
-    /* The age must not be too low when the frame arrives, so it includes the wait on the link. */
-    usec_t age_ms = r->is_unsure ? 1 + (w->now - r->asked) / USEC_PER_MSEC +
-                                       link_is_congested(l) * PEER_KEPT_MS
-                                 : 0;
+    /* The age must not be too low when the frame arrives, and a kept one may wait long. */
+    usec_t age_ms =
+        r->is_unsure ? 1 + (w->now - r->asked) / USEC_PER_MSEC + r->is_kept * PEER_KEPT_MS : 0;
     struct peer_frame f = {
         .type = PEER_COMMANDS,
         .flags = frame_allowance(r),
