@@ -62,6 +62,7 @@
  *
  * The flags of COMMANDS, unless 0, are the binary logarithm of an allowance in bytes.  The receiver
  * holds back long values beyond it (PEER_ANSWER_HELD).  Releases up to 0.2.0 ignore the flags.
+ * PEER_STREAM is added to them: the frame's origin numbers its stream (node/forward/retry_order.h).
  *
  *   PULL      asks for more of a held value (peer_control.h).  It comes in PARTs; an empty one with
  *             REFUSED and LAST means that the value is gone
@@ -194,6 +195,7 @@ enum {
     PEER_PRIORITY = 64,    /* of RESYNC, with CAN_PRIORITY: only the keys at all and quorum */
     PEER_REST = 128,       /* of RESYNC, likewise: the sender has those, so versions suffice */
     PEER_YIELDS = 128,     /* of OFFER: the records replace no value: STORE_LONE_YIELDS */
+    PEER_STREAM = 128,     /* of COMMANDS, with CAN_STREAMS: see above */
     PEER_COMPARE = 128,    /* with PEER_GAP: it has missed none, and is only asked to compare */
 };
 
@@ -207,8 +209,8 @@ struct peer_frame {
     uint16_t       first;
     uint32_t       deadline_ms; /* COMMANDS: the sender's timeout; the receiver drops commands
                                    that it cannot start in time (PEER_EXPIRED) */
-    uint32_t       origin;      /* COMMANDS: unique per node, thread and process run; with id and
-                                   the index in the frame it identifies a command */
+    uint32_t       origin;      /* COMMANDS: from a random start for each thread; with id and the
+                                   index in the frame it identifies a command */
 };
 
 enum peer_result {

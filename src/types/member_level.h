@@ -41,6 +41,7 @@ enum member_capability {
     CAN_FINDINGS = 5, /* takes the findings of a gateway */
     CAN_RIGHTS = 5,   /* spreads types/rights_news.h */
     CAN_PRIORITY = 5, /* takes RESYNC with PEER_PRIORITY and PEER_REST */
+    CAN_STREAMS = 5,  /* takes COMMANDS with PEER_STREAM */
     CAN_DIGESTS = 5,  /* takes strict words, runs and digests (types/removal_note.h) */
 };
 

@@ -399,31 +399,36 @@ mesh_break(struct mesh *m, unsigned from, unsigned to)
     }
 }
 
+bool
+mesh_step(struct mesh *m)
+{
+    bool moved = false;
+
+    for (unsigned from = 0; from < m->count; from++) {
+        mesh_connect(m, from);
+        if (peers_due(m->node[from].worker->peers) <= m->node[from].now) {
+            peers_tick(m->node[from].worker->peers, m->node[from].now);
+            mesh_answer(m, from);
+            moved = true;
+        }
+        while (peers_next_dirty(m->node[from].worker->peers)) {
+        }
+        for (unsigned to = 0; to < m->count; to++) {
+            if (m->wire[from][to].link && !m->held[from][to]) {
+                moved = (!m->deaf[from][to] && wire_out(m, from, to)) || moved;
+                moved = (!m->mute[from][to] && wire_back(m, from, to)) || moved;
+                mesh_need(session_park(m->wire[from][to].peer), "park");
+            }
+        }
+    }
+    return moved;
+}
+
 void
 mesh_pump(struct mesh *m)
 {
-    bool moved;
-
-    do {
-        moved = false;
-        for (unsigned from = 0; from < m->count; from++) {
-            mesh_connect(m, from);
-            if (peers_due(m->node[from].worker->peers) <= m->node[from].now) {
-                peers_tick(m->node[from].worker->peers, m->node[from].now);
-                mesh_answer(m, from);
-                moved = true;
-            }
-            while (peers_next_dirty(m->node[from].worker->peers)) {
-            }
-            for (unsigned to = 0; to < m->count; to++) {
-                if (m->wire[from][to].link && !m->held[from][to]) {
-                    moved = (!m->deaf[from][to] && wire_out(m, from, to)) || moved;
-                    moved = (!m->mute[from][to] && wire_back(m, from, to)) || moved;
-                    mesh_need(session_park(m->wire[from][to].peer), "park");
-                }
-            }
-        }
-    } while (moved);
+    while (mesh_step(m)) {
+    }
 }
 
 void

@@ -86,6 +86,8 @@ void mesh_client(struct mesh *m, unsigned i, struct drive *d);
 /* Sends all of in, in reads of at most cut bytes, and pumps until it is consumed. */
 void mesh_say(struct mesh *m, struct drive *d, const char *in, size_t len, size_t cut);
 
+/* Connects, and moves one piece each way on every link. Returns false if nothing has moved. */
+bool mesh_step(struct mesh *m);
 /* Connects, and moves bytes until nothing moves. */
 void mesh_pump(struct mesh *m);
 /* Marks all of node i's log as synced, which releases waiting replies. mesh_pump() moves the

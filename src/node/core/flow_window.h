@@ -32,6 +32,8 @@ enum flow_window_class {
     FLOW_WINDOW_REPAIR = 8, /* no command, but a page of a resync */
 };
 
+#define FLOW_WINDOW_WRITES 0xaau /* bit i: class i has FLOW_WINDOW_WRITE */
+
 /* What a command takes of a window. */
 struct flow_window_charge {
     uint32_t bytes;

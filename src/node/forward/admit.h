@@ -14,8 +14,8 @@
  * - the end of a multiget that reports failures as an error
  * - a command after a ring change, because the key may have a new primary
  * - a command while one is being retried, which it could overtake
- * - in the second after a ring change, a command on the same key, unless both only read.  A primary
- *   refuses commands until its ring barrier ends, which may be between the two.
+ * - in the second after a ring change, a command on the same key, unless both only read.  A ring
+ *   barrier may end between the two, and primaries up to 0.4.0 lack the rule of retry_order.h.
  *
  * All calls: the worker's thread. Tested in t/unit/node/forward/admit.c and forward.c.
  */

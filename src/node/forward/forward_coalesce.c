@@ -10,6 +10,21 @@ allowance_fits(const struct client *d, const struct request *r)
            r->deferred.client->expect / 2 <= client_allowance(d, 1);
 }
 
+/* True if a get in r could overtake a refused write of d: retry_order.h. */
+static bool
+stream_hides_write(const struct client *d, const struct request *r)
+{
+    const struct request *q = request_find_unanswered(d->deferred, r->link->node);
+
+    for (; q != NULL; q = request_find_unanswered(q->deferred.next, r->link->node)) {
+        if ((q->charged & FLOW_WINDOW_WRITES) != 0 &&
+            request_stream_is_later(r->origin, q->origin)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static struct request *
 recent_find(const struct client *d, const struct link *l, const struct link_get *g, uint64_t hash,
             const char *bytes, size_t n)
@@ -22,7 +37,8 @@ recent_find(const struct client *d, const struct link *l, const struct link_get 
     r = peers_request(l->peers, g->id);
     if (!r || r->link != l || r->deferred.client == d ||
         (r != l->open_frame && link_has_sent(l, r)) ||
-        memcmp(r->block->bytes + r->at + g->at, bytes, n) != 0 || !allowance_fits(d, r)) {
+        memcmp(r->block->bytes + r->at + g->at, bytes, n) != 0 || !allowance_fits(d, r) ||
+        stream_hides_write(d, r)) {
         return NULL;
     }
     return r;
@@ -33,12 +49,14 @@ static bool
 recent_join(struct client *d, struct link *l, const struct link_get *g, struct request *r,
             struct replyq_segment *slot)
 {
+    const struct request *own = request_find_unanswered(d->deferred, l->node);
     struct request *j = peers_request_new(l->peers);
 
     if (!j) {
         return false;
     }
     j->link = l;
+    j->origin = own && request_stream_is_later(r->origin, own->origin) ? own->origin : r->origin;
     deferred_attach(&j->deferred, d, DEFERRED_FORWARD);
     j->block = r->block;
     sendq_hold(j->block);

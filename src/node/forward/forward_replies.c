@@ -46,6 +46,7 @@ forward_copy(struct request *one, struct request *r, unsigned i)
     one->asked = r->asked;
     one->awaited = request_awaited(r, r->peers->worker->now);
     one->is_unsure = r->is_unsure;
+    one->origin = r->origin;
     one->slot[0] = r->slot[i];
     one->count = 1;
     one->missing = 1;
@@ -73,6 +74,7 @@ answer_not_owner(struct request *r, unsigned i, node_id named, usec_t now)
     one->item = r->item;
     r->item = NULL;
     one->turned_away = (uint8_t)(r->turned_away + (r->turned_away < UINT8_MAX));
+    one->refuser = r->link->node;
     one->named = named != r->link->node ? named : 0;
     forward_retry_start(one, now + forward_retry_backoff(r->turned_away));
 }

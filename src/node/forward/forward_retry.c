@@ -67,7 +67,6 @@ forward_retry_start(struct request *r, usec_t at)
         return;
     }
     r->deferred.client->ring = CLIENT_RING_RETRY;
-    r->origin = r->origin != 0 ? r->origin : p->origin;
     r->awaited = request_awaited(r, p->worker->now);
     r->link = NULL;
     r->next = NULL;
@@ -264,10 +263,20 @@ request_send(struct request *r)
     return end;
 }
 
+/* True until the node that has refused r has answered the rest of its stream. */
+static bool
+request_awaits_stream(const struct request *r)
+{
+    const struct request *q =
+        r->refuser != 0 ? request_find_unanswered(r->deferred.client->deferred, r->refuser) : NULL;
+
+    return q != NULL && !request_stream_is_later(q->origin, r->origin);
+}
+
 void
 forward_retry_step(struct peers *p, usec_t now)
 {
-    struct request *r = p->retrying, *next;
+    struct request *r = p->retrying, *next, *waiting = NULL;
 
     if (!r || now < p->retrying_at) {
         return;
@@ -278,6 +287,14 @@ forward_retry_step(struct peers *p, usec_t now)
         next = r->next;
         if (!request_may_retry(r, now)) {
             forward_fail(r, RPL_PEER_DOWN);
+            continue;
+        }
+        /* The refused commands of a long pipeline need only one search. */
+        if ((waiting && waiting->deferred.client == r->deferred.client &&
+             waiting->refuser == r->refuser) ||
+            request_awaits_stream(r)) {
+            waiting = r;
+            forward_retry_start(r, p->retrying_at);
             continue;
         }
         switch (request_send(r)) {

@@ -44,6 +44,7 @@ struct peer_server {
     struct replica_apply applier;   /* applies the peer's records */
     struct gateway_server gateway;
     struct peer_uploads  uploads;
+    struct retry_order_refusals *refusals;
     unsigned             executed;  /* commands of the frame at the front of the input */
     size_t               allowance; /* bytes of long values that its replies may still have */
     usec_t               heard;  /* time of the last read; all input is at least that old */
@@ -68,6 +69,7 @@ peer_server_free(struct worker *w, struct peer_server *s)
     peer_parked_drop(w, &s->parked);
     gateway_server_fini(w, &s->gateway);
     replica_apply_cancel(w, &s->applier);
+    free(s->refusals);
     free(s);
 }
 
@@ -195,6 +197,30 @@ command_has_expired(const struct worker *w, const struct command *c, const struc
            (overload_may_refuse(c) || !w->peers || peers_awake_since(w->peers, w->now) > heard);
 }
 
+/* Redirects the i-th command and returns true, unless it may run. */
+static __attribute__((cold, noinline)) bool
+serve_redirect(struct peer_answers *a, unsigned i, const struct command *c,
+               struct admission admission)
+{
+    struct retry_order_refusals **refusals = &a->d->serve->refusals;
+    bool is_refused = admission.verdict == ADMIT_REFUSE;
+
+    if (!is_refused && !retry_order_follows_refusal(*refusals, a->asked, c, a->d->worker->now)) {
+        return false;
+    }
+    a->d->lost |= !retry_order_refuse(refusals, a->asked, c, a->d->worker->now);
+    peer_answers_redirect(a, i, is_refused ? admission.node : ROUTE_NO_NODE);
+    return true;
+}
+
+static inline bool
+serve_is_redirected(struct peer_answers *a, unsigned i, const struct command *c,
+                    struct admission admission)
+{
+    return (admission.verdict == ADMIT_REFUSE || a->d->serve->refusals != NULL) &&
+           serve_redirect(a, i, c, admission);
+}
+
 /* Answers or parks the next command of the frame. Returns false if the link has to wait. */
 static inline __attribute__((always_inline)) bool
 serve_admitted(struct peer_answers *a, struct command *c, const struct served *e,
@@ -229,9 +255,7 @@ serve_admitted(struct peer_answers *a, struct command *c, const struct served *e
             return parked == PEER_PARKED_TAKEN;
         }
     }
-    if (admission.verdict == ADMIT_REFUSE) {
-        peer_answers_redirect(a, s->executed, admission.node);
-    } else {
+    if (!serve_is_redirected(a, s->executed, c, admission)) {
         serve_command(a, s->executed, c, e->value, s->heard);
     }
     return true;
@@ -275,12 +299,13 @@ serve_parked_command(struct client *d, const struct peer_parked_input *p)
     }
     if (command_has_expired(d->worker, &c, &from->frame, from->heard)) {
         peer_answers_refuse(&a, from->index, PEER_EXPIRED, 0);
-    } else if (admission.verdict == ADMIT_REFUSE) {
-        peer_answers_redirect(&a, from->index, admission.node);
-    } else if (peer_parked_waits(d, list, &c)) {
-        return SERVE_GO;
-    } else if (!d->tenant || !serve_refused(&a, from->index, &c)) {
-        serve_command(&a, from->index, &c, value, from->heard);
+    } else if (!serve_is_redirected(&a, from->index, &c, admission)) {
+        if (peer_parked_waits(d, list, &c)) {
+            return SERVE_GO;
+        }
+        if (!d->tenant || !serve_refused(&a, from->index, &c)) {
+            serve_command(&a, from->index, &c, value, from->heard);
+        }
     }
     peer_answers_end(&a);
     peer_parked_end(d, list);
@@ -307,7 +332,9 @@ serve_batch(struct client *d, const struct peer_frame *f, struct slice body, con
         return SERVE_GO;
     }
     if (s->executed == 0) {
-        a.allowance = f->flags > 0 && f->flags < 32 ? (size_t)1 << f->flags : SIZE_MAX;
+        unsigned log = f->flags & ~(unsigned)PEER_STREAM;
+
+        a.allowance = log > 0 && log < 32 ? (size_t)1 << log : SIZE_MAX;
     }
     if (f->count > 1) {
         store_prefetch_items(w->node->store, &w->prefetch);

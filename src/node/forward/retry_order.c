@@ -5,7 +5,69 @@
 #include "node/peer/peers.h"
 #include "node/replication/request_dedup.h"
 
-#define AHEAD_MAX 1024u /* frames and commands that one call looks at */
+#include <stdlib.h>
+
+#define AHEAD_MAX     1024u /* frames and commands that one call looks at */
+#define REFUSAL_SLOTS 64u
+#define REFUSAL_LASTS (60 * USEC_PER_SEC) /* longer than a sender waits; then numbers may repeat   \
+                                           */
+
+struct refusal {
+    usec_t until;
+    uint32_t stream; /* the latest */
+};
+
+/* Keys share the slots.  A needless refusal costs one round trip, because its retry passes. */
+struct retry_order_refusals {
+    struct refusal any[REFUSAL_SLOTS], write[REFUSAL_SLOTS];
+};
+
+static bool
+command_only_reads(const struct command *c)
+{
+    return c->op == OP_GET || c->op == OP_GETS;
+}
+
+static bool
+refusal_covers(const struct refusal *r, uint32_t stream, usec_t now)
+{
+    return now < r->until && !request_stream_is_later(stream, r->stream);
+}
+
+static void
+refusal_add(struct refusal *r, uint32_t stream, usec_t now)
+{
+    if (!refusal_covers(r, stream, now)) {
+        *r = (struct refusal){ .until = now + REFUSAL_LASTS, .stream = stream };
+    }
+}
+
+bool
+retry_order_refuse(struct retry_order_refusals **refusals, const struct peer_frame *f,
+                   const struct command *c, usec_t now)
+{
+    if ((f->flags & PEER_STREAM) == 0) {
+        return true;
+    }
+    if (*refusals == NULL && (*refusals = calloc(1, sizeof **refusals)) == NULL) {
+        return false;
+    }
+    refusal_add(&(*refusals)->any[c->hash % REFUSAL_SLOTS], f->origin, now);
+    if (!command_only_reads(c)) {
+        refusal_add(&(*refusals)->write[c->hash % REFUSAL_SLOTS], f->origin, now);
+    }
+    return true;
+}
+
+bool
+retry_order_follows_refusal(const struct retry_order_refusals *refusals, const struct peer_frame *f,
+                            const struct command *c, usec_t now)
+{
+    const struct refusal *slots = command_only_reads(c) ? refusals->write : refusals->any;
+
+    return (f->flags & PEER_STREAM) != 0 && c->key.len > 0 &&
+           refusal_covers(&slots[c->hash % REFUSAL_SLOTS], f->origin, now);
+}
 
 static bool
 id_is_known(const struct worker *w, uint64_t id)

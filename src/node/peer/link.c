@@ -13,6 +13,7 @@
 #define REDIAL_BASE  (100 * USEC_PER_MSEC) /* after a failed connect; times 1.5 each time */
 #define REDIAL_MAX   (5 * USEC_PER_SEC)
 #define REDIAL_ALIVE (400 * USEC_PER_MSEC) /* the limit for a live member: commands need its link */
+#define STREAM_AGE_MAX (1u << 30) /* in later streams; beyond that, its number would seem new */
 #define PACK_FLIGHT  8u /* from so many frames in flight on, short ones share blocks */
 
 struct link *
@@ -254,6 +255,15 @@ open_frame_fits(const struct link *l, const struct client *waiter, size_t n)
            r->at + r->len + n <= SENDQ_BLOCK;
 }
 
+/* A frame continues the stream of the client's unanswered commands on this link, or begins one. */
+static uint32_t
+frame_stream(const struct link *l, const struct client *waiter)
+{
+    const struct request *r = request_find_unanswered(waiter->deferred, l->node);
+
+    return r && l->peers->origin - r->origin < STREAM_AGE_MAX ? r->origin : ++l->peers->origin;
+}
+
 char *
 link_room(struct link *l, struct client *waiter, size_t n, usec_t now)
 {
@@ -272,6 +282,7 @@ link_room(struct link *l, struct client *waiter, size_t n, usec_t now)
         return NULL;
     }
     r->link = l;
+    r->origin = frame_stream(l, waiter);
     deferred_attach(&r->deferred, waiter, DEFERRED_FORWARD);
     r->block = l->out.last;
     sendq_hold(r->block);
@@ -325,14 +336,14 @@ frame_head(struct link *l, struct request *r)
         r->is_unsure ? 1 + (w->now - r->asked) / USEC_PER_MSEC + r->is_kept * PEER_KEPT_MS : 0;
     struct peer_frame f = {
         .type = PEER_COMMANDS,
-        .flags = frame_allowance(r),
+        .flags = frame_allowance(r) | l->stream_flag,
         .first = age_ms < UINT16_MAX ? (uint16_t)age_ms : UINT16_MAX,
         .body_len = r->len - PEER_HEADER,
         .id = r->id,
         .ring = r->is_hearsay ? 0 : w->view->ring_digest,
         .count = r->count,
         .deadline_ms = (uint32_t)(link_timeout(w) / USEC_PER_MSEC),
-        .origin = l->peers->origin,
+        .origin = r->origin,
     };
 
     peer_write_header(&f, r->block->bytes + r->at);

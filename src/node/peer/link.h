@@ -92,7 +92,8 @@ struct request {
             node_id         awaited;     /* the node that has delayed earlier attempts, or 0 */
             usec_t          resent;      /* with awaited: when this attempt began */
             struct request *joiners;     /* COALESCED requests that share one of its replies */
-            uint32_t        origin;      /* of its first attempt, once it is retried */
+            node_id         refuser;     /* the node whose NOT_OWNER it is to retry, or 0 */
+            uint32_t        origin;      /* its stream: retry_order.h */
             uint8_t         renewals;    /* of its deadline */
             uint8_t         turned_away; /* NOT_OWNER replies so far */
             bool            is_hearsay;  /* follows a redirect: the receiver checks ownership */
@@ -162,6 +163,7 @@ struct link {
     bool                   news_good, news_bad, news_refused; /* for peers_next_evidence() */
     bool                   news_differs;        /* the peer has a different ring */
     bool                   was_silent; /* that is the last evidence reported */
+    uint8_t                stream_flag; /* PEER_STREAM if the peer knows it, else 0 */
     struct breaker         breaker;
     unsigned               failures;   /* consecutive failed connects */
     usec_t                 dial_at;
@@ -221,6 +223,31 @@ request_awaited(const struct request *r, usec_t now)
     bool is_earlier = !r->link || (r->awaited != 0 && now - r->resent <= r->resent - r->asked);
 
     return is_earlier ? r->awaited : r->link->node;
+}
+
+/* True if stream a has begun after stream b. */
+static inline bool
+request_stream_is_later(uint32_t a, uint32_t b)
+{
+    return (int32_t)(a - b) > 0;
+}
+
+/* Returns the newest request on the node's link with a command that the node may yet refuse, or
+ * NULL. Searches a client's deferred replies from d on. */
+static inline const struct request *
+request_find_unanswered(const struct deferred *d, node_id node)
+{
+    for (; d != NULL; d = d->next) {
+        const struct request *r = (const struct request *)d;
+        bool is_on_link = d->reason == DEFERRED_FORWARD && r->link != NULL && r->link->node == node;
+
+        for (unsigned i = is_on_link ? r->count : 0; i-- > 0;) {
+            if (r->slot[i] != NULL && (r->begun >> i & 1) == 0) {
+                return r;
+            }
+        }
+    }
+    return NULL;
 }
 
 /* Returns NULL if out of memory. */

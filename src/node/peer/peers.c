@@ -32,11 +32,10 @@ peers_new(struct worker *w, const struct link_ops *ops, uint64_t seed)
     p->ops = ops;
     p->pool.spare_max = 1 + SPARE_BLOCKS / (unsigned)w->node->settings->net.threads;
     rng_init(&p->rng, seed);
-    /* Of thousands of gateways' workers, two may share an origin. And a tenant that could guess a
-     * request id could make that command look like a retry. */
+    /* Two workers may use the same origin. And a tenant that could guess a request id could make
+     * that command look like a retry. */
     p->origin = (uint32_t)(seed ^ w->node->facts.secret);
-    p->request_generation =
-        ((settings_is_gateway(w->node->settings) ? seed : 0) ^ w->node->facts.secret) >> 33;
+    p->request_generation = (seed ^ w->node->facts.secret) >> 33;
     return p;
 }
 
@@ -122,6 +121,7 @@ peers_link(struct peers *p, const struct view_node *n, struct before *was, usec_
     }
     if (l) {
         l->expected = n->info.nonce;
+        l->stream_flag = member_can(&n->info, CAN_STREAMS) ? PEER_STREAM : 0;
     }
     return l;
 }

@@ -109,7 +109,7 @@ struct peers {
     struct request   *retrying;
     struct request   *retrying_last;
     usec_t            retrying_at; /* time of the next retry */
-    uint32_t          origin;      /* tags frames; unique per worker and process start */
+    uint32_t          origin;      /* of the newest stream; it starts at random */
     uint64_t          ring_number;   /* ring_number of the view */
     uint64_t          primaries;     /* digest of its rings, and of the nodes that serve */
     usec_t            ring_since;    /* when it changed */

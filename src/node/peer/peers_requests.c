@@ -100,9 +100,8 @@ peers_request_new(struct peers *p)
     r->kind = REQUEST_COMMANDS;
     r->is_paused = r->in_parts = r->is_hearsay = r->has_no_id = r->is_unsure = false;
     r->is_kept = false;
-    r->origin = 0;
     r->turned_away = 0;
-    r->named = r->awaited = 0;
+    r->named = r->refuser = r->awaited = 0;
     r->peers = p;
     return r;
 }

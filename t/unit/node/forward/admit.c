@@ -1,6 +1,7 @@
 /*
  * admit.c - tests a change of admission while a command waits for other nodes.
  */
+#include "base/rng.h"
 #include "mesh.h"
 #include "node/wal/wal_buffer.h"
 #include <criterion/criterion.h>
@@ -142,4 +143,114 @@ Test(admit, refused_write_is_not_overtaken_when_another_key_shares_its_frame)
     mesh_pump(&mesh);
     mesh_wait(&mesh, 20 * USEC_PER_MSEC);
     expect_reply("STORED\r\nNOT_FOUND\r\nNOT_STORED\r\n");
+}
+
+/* Returns the primary's view, long after the last ring change. */
+static struct view *
+settled_primary_view(void)
+{
+    mesh_pump(&mesh);
+    mesh_wait(&mesh, 2 * USEC_PER_SEC);
+    SAY("get %s\r\n", remote); /* small replies let the client send many commands at once */
+    expect_reply("END\r\n");
+    return (struct view *)atomic_load(&mesh.node[1].node->view);
+}
+
+static void
+release_replies(void)
+{
+    mesh.mute[0][1] = false;
+    mesh_pump(&mesh);
+    mesh_wait(&mesh, 20 * USEC_PER_MSEC);
+}
+
+Test(admit, refused_command_is_not_overtaken_by_the_next_one_on_its_key)
+{
+    static const struct {
+        const char *first, *first_end, *second, *second_end, *replies, *why;
+    } rows[] = {
+        { "set", " 0 0 1\r\n1", "delete", "", "STORED\r\nDELETED\r\n", "the value would stay" },
+        { "get", "", "set", " 0 0 1\r\n2", "END\r\nSTORED\r\n", "a read of a later write" },
+        { "delete", "", "get", "", "DELETED\r\nEND\r\n", "a read of a deleted value" },
+    };
+    struct view *view = settled_primary_view();
+
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        mesh.mute[0][1] = view->waits = true;
+        SAY("%s %s%s\r\n", rows[i].first, remote, rows[i].first_end);
+        view->waits = false;
+        SAY("%s %s%s\r\n", rows[i].second, remote, rows[i].second_end);
+        release_replies();
+        cr_log_info("%s", rows[i].why);
+        expect_reply(rows[i].replies);
+    }
+}
+
+Test(admit, retries_keep_their_order_if_replies_come_in_pieces_and_refusals_recur)
+{
+    struct view *view = settled_primary_view();
+    struct rng rng;
+
+    rng_init(&rng, 1);
+    for (unsigned round = 0; round < 200; round++) {
+        mesh.mute[0][1] = view->waits = true;
+        SAY("set %s 0 0 1\r\n0\r\n", remote);
+        for (unsigned i = 1; i < 4; i++) {
+            SAY("incr %s %u\r\n", remote, i);
+        }
+        for (unsigned step = 0; step < 30; step++) {
+            view->waits = rng_below(&rng, 2) == 0;
+            mesh.mute[0][1] = rng_below(&rng, 2) == 0;
+            mesh.piece = rng_below(&rng, 4) > 0 ? 60 : 0;
+            (void)mesh_step(&mesh);
+            mesh.node[0].now += USEC_PER_MSEC;
+        }
+        mesh.mute[0][1] = view->waits = false;
+        mesh.node[1].now = mesh.node[0].now;
+        mesh.piece = 0;
+        release_replies();
+        mesh_wait(&mesh, 200 * USEC_PER_MSEC);
+        expect_reply("STORED\r\n1\r\n3\r\n6\r\n");
+    }
+}
+
+Test(admit, refusal_holds_up_no_other_key_and_no_later_stream)
+{
+    struct view *view = settled_primary_view();
+    struct drive other_client;
+    char other[64], request[128];
+    int size = snprintf(request, sizeof request, "delete %s\r\n", remote);
+
+    mesh_key(&mesh, 1, "k", 1, other);
+    mesh_client(&mesh, 0, &other_client);
+    mesh.mute[0][1] = view->waits = true;
+    SAY("delete %s\r\n", remote);
+    view->waits = false;
+    SAY("delete %s\r\n", other);
+    mesh_say(&mesh, &other_client, request, (size_t)size, DRIVE_ALL);
+    release_replies();
+    expect_reply("NOT_FOUND\r\nNOT_FOUND\r\n");
+    cr_expect(eq(i64, drive_metric(&mesh.node[0], M_NOT_OWNER), 1));
+    drive_fini(&other_client);
+}
+
+Test(admit, get_does_not_overtake_a_refused_write_in_the_frame_of_another_client)
+{
+    struct view *view = settled_primary_view();
+    struct drive reader;
+    char request[128], want[128];
+    int size = snprintf(request, sizeof request, "get %s\r\n", remote);
+
+    mesh_client(&mesh, 0, &reader);
+    mesh.mute[0][1] = view->waits = true;
+    SAY("set %s 0 0 1\r\n1\r\n", remote);
+    view->waits = false;
+    mesh.held[0][1] = true;
+    mesh_say(&mesh, &reader, request, (size_t)size, DRIVE_ALL);
+    SAY("%s", request);
+    mesh.held[0][1] = false;
+    release_replies();
+    (void)snprintf(want, sizeof want, "STORED\r\nVALUE %s 0 1\r\n1\r\nEND\r\n", remote);
+    expect_reply(want);
+    drive_fini(&reader);
 }
