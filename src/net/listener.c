@@ -80,9 +80,45 @@ listener_on_regrow(struct ev_loop *ev, struct ev_timer *w, int events)
     listener_set_backlog(l, 2 * l->backlog);
 }
 
+static void
+listener_set_input(struct listener *l, int bytes)
+{
+    /* With a fixed size, its connections would never get the window scale for a larger one. */
+    if (socket_size_input(l->io.fd, bytes > 0 ? bytes : SOCKET_INPUT_USUAL, true)) {
+        l->input_max = bytes;
+    }
+}
+
+bool
+listener_limit_input(struct listener *l, int bytes, int fd, bool is_remote)
+{
+    bool has_inherited = l->input_max > 0, is_limited = bytes > 0 && is_remote;
+
+    if (l->local.ss_family == AF_UNIX) {
+        return false;
+    }
+    if (bytes != l->input_max) {
+        listener_set_input(l, bytes);
+    }
+    if (is_limited) {
+        return socket_size_input(fd, bytes, false);
+    }
+    if (has_inherited) {
+        (void)socket_size_input(fd, SOCKET_INPUT_USUAL, true);
+    }
+    return false;
+}
+
 void
 listener_recover(struct listener *l, int backlog)
 {
+    int bytes = SOCKET_INPUT_USUAL;
+    socklen_t len = sizeof bytes;
+
+    (void)getsockopt(l->io.fd, SOL_SOCKET, SO_RCVBUF, &bytes, &len);
+    if (bytes < SOCKET_INPUT_USUAL) {
+        listener_set_input(l, 0);
+    }
     if (backlog_of(l) == SHORT_BACKLOG) {
         (void)listen(l->io.fd, backlog);
     }
@@ -174,7 +210,7 @@ listener_adopt(struct listener *l, int fd, struct err_detail *d)
     ev_io_init(&l->io, listener_on_event, fd, EV_READ);
     ev_timer_init(&l->regrow, listener_on_regrow, 1., 1.);
     l->io.data = l->regrow.data = l;
-    l->backlog = l->usual_backlog = 0;
+    l->backlog = l->usual_backlog = l->input_max = 0;
     l->loop = NULL;
     l->is_open = true;
     return ERR_OK;
@@ -307,6 +343,9 @@ listener_close(struct listener *l)
     listener_pause(l);
     if (l->usual_backlog > 0) { /* another process may inherit the socket */
         listener_set_backlog(l, l->usual_backlog);
+    }
+    if (l->input_max > 0) {
+        listener_set_input(l, 0);
     }
     (void)close(l->io.fd);
     l->is_open = false;

@@ -1,3 +1,4 @@
+#define _DEFAULT_SOURCE /* SO_BUF_LOCK */
 #include "net/socket.h"
 
 #include <errno.h>
@@ -6,6 +7,8 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+#define RECEIVE_LOCK 2 /* the kernel's SOCK_RCVBUF_LOCK, which the C library does not define */
 
 err_t
 socket_fail(int fd, struct err_detail *d, const char *what)
@@ -39,4 +42,25 @@ socket_keep_alive(int fd, int seconds, struct err_detail *d)
         return socket_fail(-1, d, "setsockopt() of the keepalive times");
     }
     return socket_enable(fd, SOL_SOCKET, SO_KEEPALIVE, d, "setsockopt(SO_KEEPALIVE)");
+}
+
+bool
+socket_size_input(int fd, int bytes, bool may_grow)
+{
+#ifdef SO_BUF_LOCK
+    int locks = 0;
+    socklen_t len = sizeof locks;
+
+    if (getsockopt(fd, SOL_SOCKET, SO_BUF_LOCK, &locks, &len) < 0 ||
+        setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof bytes) < 0) {
+        return false;
+    }
+    locks &= ~RECEIVE_LOCK;
+    return !may_grow || setsockopt(fd, SOL_SOCKET, SO_BUF_LOCK, &locks, sizeof locks) == 0;
+#else
+    (void)fd;
+    (void)bytes;
+    (void)may_grow;
+    return false;
+#endif
 }

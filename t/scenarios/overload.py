@@ -7,6 +7,7 @@ import os
 import re
 import shutil
 import socket
+import subprocess
 import sys
 
 sys.dont_write_bytecode = True
@@ -70,6 +71,38 @@ def clients_that_give_up_are_refused_until_they_stop():
         tap.ok(poll(lambda: "overloaded" not in findings(gateway)), "the finding ends")
         conn.send(overloading.sets(200))
         tap.is_({conn.line() for _ in range(200)}, {STORED}, "a pipeline is no longer refused")
+
+
+def receive_buffer(node, conn):
+    """Returns the bytes that the node's kernel may buffer for the connection."""
+    conn.ask(b"mn\r\n")
+    said = subprocess.run(["nsenter", "-t", str(node.pid), "-n", "ss", "-tmnH", "dport",
+                           str(conn.sock.getsockname()[1])], capture_output=True, check=True)
+    return int(re.search(rb",rb(\d+)", said.stdout)[1])
+
+
+def clients_that_flood_a_node_get_small_buffers_until_they_stop():
+    with slow_cluster() as (c, _), contextlib.ExitStack() as stack:
+        node, keys = c.node(0), [b"old:%d" % n for n in range(60)]
+        early = stack.enter_context(node.conn())
+        tap.is_({early.set(key, b"x") for key in keys}, {STORED}, "the keys are stored")
+
+        def small_connection():
+            conn = stack.enter_context(node.conn())
+            return receive_buffer(node, conn) < 16384 and conn
+
+        with overloading.writers(node, 16, timeout=1):
+            late = poll(small_connection)
+            tap.ok(late, "a new connection has a small buffer")
+            tap.ok("writes_slowed" in findings(node), "the node reports it")
+            for key in keys:
+                with node.socket() as sock:
+                    sock.sendall(b"delete %s noreply\r\n" % key)
+        tap.ok(poll(lambda: not any(map(early.get, keys))), "all deletes take effect")
+        tap.ok(poll(lambda: "writes_slowed" not in findings(node)), "the finding ends")
+        tap.ok(poll(lambda: receive_buffer(node, late) > 100000), "the connection's buffer grows")
+        with node.conn() as conn:
+            tap.ok(receive_buffer(node, conn) > 100000, "a new one has the usual size")
 
 
 def deletes_outlast_their_connection():
@@ -164,7 +197,9 @@ if __name__ == "__main__":
     if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "nft", "tc"))):
         tap.skip_all("needs root, ip, nft and tc")
     tap.run([bulk_writer_is_slowed_and_fails_no_lock,
-             clients_that_give_up_are_refused_until_they_stop, deletes_outlast_their_connection,
+             clients_that_give_up_are_refused_until_they_stop,
+             clients_that_flood_a_node_get_small_buffers_until_they_stop,
+             deletes_outlast_their_connection,
              quiet_writes_of_closed_clients_outlast_max_connections,
              stop_waits_for_quiet_writes, tls_handshakes_that_queue_lose_no_delete,
              storm_of_connections_is_reported_and_ends])

@@ -187,6 +187,7 @@ acceptor_on_accepted(void *arg, struct listener *l, int fd, const struct sockadd
         channel_close(&channel);
         return;
     }
+    client_limit_input(c, l, overload_log_input_max(n, now));
     metric_add(&n->shared, M_TOTAL_CONNS, 1);
     metric_add(&n->shared, M_CURR_CONNS, 1);
     atomic_fetch_add(&acceptor->inside, 1);

@@ -23,6 +23,7 @@ struct client_conn {
     bool hidden;
     bool has_held; /* its replies have waited for the links */
     bool is_gateway;
+    bool has_small_input;              /* see overload_log_input_max() */
     uint8_t refused_sweeps;            /* since peer_auth has ceased to admit it */
     const struct peer_auth *peer_auth; /* of the cluster port, else NULL */
     uint16_t source_worker;            /* of another node, with that process: */

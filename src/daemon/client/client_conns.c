@@ -7,6 +7,7 @@
 #include "daemon/client/wallclock.h"
 #include "daemon/peer/link_io.h"
 #include "daemon/peer/tls_handshakes.h"
+#include "net/listener.h"
 #include "net/stream.h"
 #include "node/core/gateway_table.h"
 #include "node/core/overload_log.h"
@@ -296,6 +297,13 @@ void
 client_hide(struct client_conn *c)
 {
     c->hidden = true;
+}
+
+void
+client_limit_input(struct client_conn *c, struct listener *l, int bytes)
+{
+    c->has_small_input =
+        listener_limit_input(l, bytes, c->channel.fd, bytes > 0 && !conn_is_local(c->row));
 }
 
 void

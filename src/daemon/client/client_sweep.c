@@ -2,8 +2,11 @@
 #include "base/log.h"
 #include "daemon/client/client_conn.h"
 #include "daemon/peer/peer_auth.h"
+#include "net/socket.h"
 #include "node/auth/auth.h"
+#include "node/core/conn_table.h"
 #include "node/core/node.h"
+#include "node/core/overload_log.h"
 #include "node/core/worker.h"
 
 #define CLIENTS_SWEEP_SECONDS 1.
@@ -55,7 +58,18 @@ client_key(const struct client_conn *c)
 static bool
 client_is_watched(const struct client_conn *c)
 {
-    return client_timeout(c) > 0 || c->peer_auth != NULL || client_is_unauthenticated(c);
+    return client_timeout(c) > 0 || c->peer_auth != NULL || client_is_unauthenticated(c) ||
+           c->has_small_input;
+}
+
+/* Lets a receive buffer that was limited grow with the limit. */
+static void
+client_follow_input_max(struct client_conn *c, int bytes)
+{
+    if (c->has_small_input && c->phase == CLIENT_STREAM) {
+        (void)socket_size_input(c->row->fd, bytes > 0 ? bytes : SOCKET_INPUT_USUAL, bytes == 0);
+        c->has_small_input = bytes > 0;
+    }
 }
 
 /* True if the client came in while it needed no login, and needs one now. */
@@ -73,6 +87,7 @@ clients_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
 {
     struct client_conns *all = w->data;
     bool watch = SETTINGS_LIVE(all->worker->node->settings->net.idle_timeout) > 0;
+    int input_max = overload_log_input_max(all->worker->node, all->loop->now);
     struct client_conn *next;
 
     (void)events;
@@ -81,6 +96,7 @@ clients_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
         uint64_t key = client_key(c);
 
         next = c->next;
+        client_follow_input_max(c, input_max);
         watch |= client_is_watched(c);
         if ((key != 0 && !node_has_key(all->worker->node, key)) || client_lacks_login(c) ||
             c->refused_sweeps == REFUSED_SWEEPS ||

@@ -6,6 +6,10 @@
 
 #define PUBLISH_EVERY (200 * USEC_PER_MSEC)
 #define STORM_LASTS   (10 * USEC_PER_SEC)
+#define INPUT_MIN     2304 /* bytes; with less, the kernel takes only one full packet at a time */
+#define INPUT_HOLD    (8 * USEC_PER_SEC)
+#define INPUT_STEP    (2 * USEC_PER_SEC)
+#define INPUT_STEPS   5
 
 static uint64_t
 client_hash(const struct conn_row *row)
@@ -58,6 +62,24 @@ overload_log_add(const struct client *client, uint32_t bytes, node_id node, bool
         spin_unlock(&all->lock);
         v->lead /= 2; /* so that the next client takes over soon */
     }
+}
+
+void
+overload_log_add_waste(const struct client *client)
+{
+    if (client->row != NULL && !client->is_datagram && !conn_is_local(client->row)) {
+        atomic_store_explicit(&client->worker->node->overload.wasted_at, client->worker->now,
+                              memory_order_relaxed);
+    }
+}
+
+int
+overload_log_input_max(const struct node *n, usec_t now)
+{
+    usec_t at = atomic_load_explicit(&n->overload.wasted_at, memory_order_relaxed);
+    usec_t steps = now - at > INPUT_HOLD ? (now - at - INPUT_HOLD) / INPUT_STEP : 0;
+
+    return at != 0 && steps < INPUT_STEPS ? INPUT_MIN << steps : 0;
 }
 
 void

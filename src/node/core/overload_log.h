@@ -15,6 +15,19 @@
 void overload_log_add(const struct client *client, uint32_t bytes, node_id node, bool is_replica,
                       bool is_refused);
 
+/* Notes that the value of the client's command has arrived in vain. */
+void overload_log_add_waste(const struct client *client);
+
+/*
+ * Returns the bytes that the kernel may buffer for a new client on another machine; 0: no limit.
+ * Any thread.
+ *
+ * Clients that time out come back on new connections, and fill those buffers with values that are
+ * never stored. That traffic would starve the links between the nodes. So the limit is small for
+ * ten seconds after such a value. Then it doubles step by step, until values are wasted again.
+ */
+int overload_log_input_max(const struct node *n, usec_t now);
+
 /* Notes that new clients come faster than they can be served. Any thread. */
 void overload_log_add_storm(struct node *n, usec_t now);
 

@@ -55,6 +55,7 @@ struct overload_log {
     /* These need no lock. */
     _Atomic usec_t waited_at;                  /* when a client last waited for its turn */
     _Atomic usec_t storm_until;                /* see overload_log_add_storm() */
+    _Atomic usec_t wasted_at;                  /* see overload_log_add_waste() */
     _Atomic int64_t served[FAIR_QUEUE_SHARES]; /* bytes of a tenant, at all full windows */
     _Atomic int64_t most_served;
 };

@@ -344,7 +344,7 @@ request_may_wait(struct request *r, usec_t now)
         link_renew(l, r, l->heard + time);
         return true;
     }
-    usec_t deadline = overload_deadline(r);
+    usec_t deadline = overload_renew(r);
 
     if (deadline > now) {
         joiners_fail(r, RPL_PEER_TIMEOUT);

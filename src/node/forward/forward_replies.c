@@ -42,7 +42,7 @@ forward_copy(struct request *one, struct request *r, unsigned i)
     sendq_hold(one->block);
     one->at = (uint32_t)(k.entry.ptr - r->block->bytes) - PEER_HEADER; /* as if it had a frame */
     one->len = PEER_HEADER + (uint32_t)k.entry.len;
-    one->deadline = overload_deadline(r);
+    one->deadline = overload_renew(r);
     one->asked = r->asked;
     one->awaited = request_awaited(r, r->peers->worker->now);
     one->is_unsure = r->is_unsure;

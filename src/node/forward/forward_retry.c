@@ -94,7 +94,7 @@ forward_retry_link(struct link *l, usec_t now)
             replicate_resend(l, r);
         } else {
             r->is_unsure = r->is_unsure || may_be_sent;
-            r->deadline = overload_deadline(r);
+            r->deadline = overload_renew(r);
             forward_retry_start(r, now);
         }
     }

@@ -45,6 +45,9 @@ overload_admit(struct client *client, const struct command *c, uint16_t node)
     if (overload_may_refuse(c) && fair_queue_refuses(client)) {
         metric_add(&w->metrics, M_OVERLOAD_REFUSED, 1);
         overload_log_add(client, charge.bytes, l != NULL ? l->node : 0, l == NULL, true);
+        if (c->has_value) {
+            overload_log_add_waste(client);
+        }
         return OVERLOAD_REFUSE;
     }
     if (!fair_queue_wait(client, f, overload_may_refuse(c))) {
@@ -93,7 +96,7 @@ request_follows_kept(const struct request *r)
 }
 
 usec_t
-overload_deadline(struct request *r)
+overload_renew(struct request *r)
 {
     const struct worker *w = r->peers->worker;
     usec_t later = w->now + SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);

@@ -35,8 +35,8 @@ enum overload_verdict overload_admit(struct client *client, const struct command
 
 /* True if the command is to be queued on a link that admits no others. */
 bool overload_keeps(const struct link *l, const struct command *c);
-/* Returns the deadline of a request of r->link, which is later than r->deadline if it is kept. */
-usec_t overload_deadline(struct request *r);
+/* Decides whether a request of r->link is kept, and notes that in it. Returns its next deadline. */
+usec_t overload_renew(struct request *r);
 
 /* Blocks another node's link, and returns true, while its command's copy would overflow the queue
  * of a replica. The windows of many senders add up, and releases up to 0.4.0 have none. */

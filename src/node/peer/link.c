@@ -2,6 +2,7 @@
 #include "node/core/blocked.h"
 #include "node/core/deferred.h"
 #include "node/core/fair_queue.h"
+#include "node/core/overload_log.h"
 #include "node/core/worker.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
@@ -103,7 +104,11 @@ link_check_stall(const struct link *l)
 bool
 link_is_congested(const struct link *l)
 {
-    return l->peers->worker->now < l->congested_until && !l->is_gone;
+    const struct worker *w = l->peers->worker;
+
+    return (w->now < l->congested_until ||
+            (!l->is_refused && overload_log_input_max(w->node, w->now) > 0)) &&
+           !l->is_gone;
 }
 
 bool
@@ -529,6 +534,7 @@ link_up(struct link *l, uint64_t nonce, usec_t now)
     l->state = LINK_UP;
     l->gap = l->nonce == nonce || !l->stood ? l->gap : 0; /* a restarted peer resyncs anyway */
     l->nonce = nonce;
+    l->is_refused = false;
     l->is_full = false; /* it may be another process */
     l->heard = now;
     l->news_good = true;
@@ -551,6 +557,7 @@ void
 link_refused(struct link *l)
 {
     l->congested_until = 0;
+    l->is_refused = true;
     l->news_refused |= l->state == LINK_DIALING && l->route.relay == 0;
 }
 

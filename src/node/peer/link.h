@@ -99,7 +99,7 @@ struct request {
             bool            is_hearsay;  /* follows a redirect: the receiver checks ownership */
             bool            has_no_id;   /* its receiver would execute a retry again */
             bool            is_unsure;   /* an earlier attempt may have been executed */
-            bool            is_kept;     /* at the last overload_deadline() */
+            bool            is_kept;     /* at the last overload_renew() */
             uint16_t        join_index;  /* COALESCED: which reply it shares */
             struct request *join_next;   /* COALESCED: in the list of joiners */
             /* the reserved replies; NULL once filled */
@@ -159,6 +159,7 @@ struct link {
     bool                   is_bad;     /* must close: ping timeout, new address, peer restart, or
                                           no memory for a large value */
     bool                   stood;      /* has been connected before */
+    bool                   is_refused; /* link_refused() was called since then */
     bool                   is_dirty;   /* queued for peers_next_dirty() */
     bool                   news_good, news_bad, news_refused; /* for peers_next_evidence() */
     bool                   news_differs;        /* the peer has a different ring */
@@ -286,8 +287,8 @@ link_note_delay(struct link *l, usec_t since, usec_t heard)
         l->congested_until = heard + LINK_CONGESTED_FOR;
     }
 }
-/* True if the peer has lately answered late. Timeouts then mean overload, because a node that is
- * dead, frozen or cut off does not answer at all. */
+/* True if the peer has lately answered late, or clients flood this node's network. Timeouts then
+ * mean overload, because a node that is dead, frozen or cut off does not answer at all. */
 bool link_is_congested(const struct link *l);
 
 /* True if writes at level one are to slow down for the link's node, n. They do not for one that

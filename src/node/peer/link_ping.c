@@ -125,6 +125,16 @@ link_ping_due(const struct link *l)
     return l->breaker.state == BREAKER_OPEN ? l->breaker.probe_at : INT64_MAX;
 }
 
+/* A peer that answers after its timeouts was only late. */
+static void
+breaker_retry(struct link *l, usec_t now)
+{
+    if (l->breaker.state == BREAKER_OPEN) {
+        l->congested_until = now + LINK_CONGESTED_FOR;
+    }
+    breaker_half_open(&l->breaker, now);
+}
+
 void
 link_ping_connected(struct link *l, usec_t now)
 {
@@ -137,7 +147,7 @@ link_ping_connected(struct link *l, usec_t now)
     link_stats_set(l->row, PEER_ROW_SIZES, 0);
     link_stats_set(l->row, PEER_ROW_WORKS_UNTIL, works_until(l, now));
     if (l->breaker.state == BREAKER_OPEN) {
-        breaker_half_open(&l->breaker, now);
+        breaker_retry(l, now);
         link_ping_send(l, now);
     }
 }
@@ -213,7 +223,7 @@ link_ping_answered(struct link *l, const struct peer_frame *f, struct slice body
         l->heard = now;
         l->news_good = l->was_silent;
     }
-    breaker_half_open(&l->breaker, now);
+    breaker_retry(l, now);
     if (l->breaker.state == BREAKER_HALF_OPEN) {
         breaker_success(&l->breaker, now); /* a pong counts like a reply */
     }

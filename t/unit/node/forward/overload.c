@@ -2,6 +2,7 @@
  * overload.c - tests which clients wait, go first or are refused while a node is behind.
  */
 #include "mesh.h"
+#include "node/core/overload_log.h"
 #include "node/core/tenant.h"
 #include "node/replication/request_dedup.h"
 #include "node/session/session_impl.h"
@@ -304,6 +305,72 @@ Test(overload, deletes_and_quiet_writes_outlast_the_timeouts_of_a_congested_link
     SAY(&crowd[21], "mg %s v\r\n", second);
     mesh_pump(&mesh);
     cr_expect(has_got(&crowd[21], "VA 2\r\n12\r\n"));
+}
+
+/* Returns true if a delete that is sent now takes effect once the link works again. */
+static bool
+delete_outlasts_timeouts(void)
+{
+    mesh.deaf[0][1] = true;
+    SAY(&other, "delete %s\r\n", second);
+    time_out();
+    release();
+    for (unsigned i = 0; i < 30; i++) {
+        mesh_wait(&mesh, 250 * USEC_PER_MSEC);
+    }
+    return has_got(&other, "NOT_FOUND\r\n");
+}
+
+Test(overload, delete_is_kept_if_the_node_accepts_a_new_connection_after_its_timeouts)
+{
+    begin("replicas=1");
+    const struct link *l = mesh.wire[0][1].link;
+
+    mesh.deaf[0][1] = true;
+    for (unsigned i = 0; l->breaker.state != BREAKER_OPEN; i++) {
+        cr_assert(lt(uint, i, CROWD));
+        SAY(&crowd[i], "touch %s 0\r\n", remote);
+        mesh_wait(&mesh, 50 * USEC_PER_MSEC);
+    }
+    mesh_break(&mesh, 0, 1);
+    mesh_wait(&mesh, 50 * USEC_PER_MSEC);
+    cr_expect(delete_outlasts_timeouts());
+}
+
+Test(overload, delete_for_a_silent_node_is_kept_only_while_clients_flood_the_network)
+{
+    begin("replicas=1");
+    mesh.cut[0][1] = mesh.deaf[0][1] = true;
+    SAY(&other, "delete %s\r\n", second);
+    mesh_wait(&mesh, 1100 * USEC_PER_MSEC);
+    cr_expect(has_got(&other, TIMED_OUT));
+    mesh.node[0].node->overload.wasted_at = mesh.node[0].now;
+    SAY(&other, "delete %s\r\n", second);
+    time_out();
+    cr_expect(has_got(&other, ""));
+    mesh.cut[0][1] = false;
+    release();
+    for (unsigned i = 0; i < 8; i++) {
+        mesh_wait(&mesh, 250 * USEC_PER_MSEC);
+    }
+    cr_expect(has_got(&other, "NOT_FOUND\r\n"));
+}
+
+Test(overload, receive_buffers_regrow_after_the_last_wasted_value)
+{
+    static const struct {
+        int seconds, bytes;
+    } rows[] = { { 0, 2304 }, { 9, 2304 }, { 10, 4608 }, { 17, 36864 }, { 18, 0 } };
+
+    begin("replicas=1");
+    struct node *n = mesh.node[0].node;
+
+    cr_expect(eq(int, overload_log_input_max(n, 1), 0));
+    n->overload.wasted_at = 1;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        cr_expect(
+            eq(int, overload_log_input_max(n, 1 + rows[i].seconds * USEC_PER_SEC), rows[i].bytes));
+    }
 }
 
 Test(overload, kept_delete_that_may_have_run_leaves_no_old_value)
