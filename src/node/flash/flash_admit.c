@@ -76,6 +76,21 @@ flash_admit_is_short(struct worker *w, size_t bytes)
     return false;
 }
 
+bool
+flash_admit_asks_for_room(struct worker *w, size_t bytes)
+{
+    struct flash *f = w->node->flash;
+
+    if (!flash_admit_is_short(w, bytes)) {
+        return false;
+    }
+    for (uint64_t is = atomic_load(&f->demand);
+         is < bytes && !atomic_compare_exchange_weak(&f->demand, &is, bytes);) {
+    }
+    thread_ask(w); /* again, in case it has just looked at the demand */
+    return true;
+}
+
 void
 flash_admit_note_growth(struct worker *w, size_t bytes)
 {
@@ -102,13 +117,9 @@ wait_begin(struct worker *w, size_t bytes)
     struct flash *f = w->node->flash;
     uint64_t progress = atomic_load_explicit(&f->progress, memory_order_acquire);
 
-    if (!flash_admit_is_short(w, bytes)) {
+    if (!flash_admit_asks_for_room(w, bytes)) {
         return false;
     }
-    for (uint64_t is = atomic_load(&f->demand);
-         is < bytes && !atomic_compare_exchange_weak(&f->demand, &is, bytes);) {
-    }
-    thread_ask(w); /* again, in case it has just looked at the demand */
     if (!writers_wait(w)) {
         w->flash->progress = progress;
         w->flash->waits_since = w->now;

@@ -45,6 +45,8 @@ void flash_admit_link_cancel(struct worker *w, struct flash_admit_wait *wait);
 void flash_admit_link_wake(struct client *peer);
 /* True if a write of so many bytes would have to wait now.  One of 0 bytes never does. */
 bool flash_admit_is_short(struct worker *w, size_t bytes);
+/* The same for a caller that then waits.  The flash thread makes that much room, or gives up. */
+bool flash_admit_asks_for_room(struct worker *w, size_t bytes);
 /* Counts bytes that were stored without a wait. */
 void flash_admit_note_growth(struct worker *w, size_t bytes);
 

@@ -21,7 +21,7 @@ page_pull_is_due(struct link *l, const struct page_pull *p, usec_t now)
     if (next <= now && p->id == 0 &&
         ((now < p->asked + COMPRESS_WAIT && store_compress_is_behind(w->node->store)) ||
          (now < p->asked + FLASH_WRITER_GRACE && w->flash &&
-          flash_admit_is_short(w, FLASH_ADMIT_PIECE)))) {
+          flash_admit_asks_for_room(w, FLASH_ADMIT_PIECE)))) {
         next = now + COMPRESS_LOOK;
     }
     if (p->id == 0 && next > now && next < l->peers->due) {

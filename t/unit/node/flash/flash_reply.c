@@ -3,6 +3,8 @@
  */
 #include "flash_rig.h"
 #include "node/flash/flash_admit.h"
+#include "node/peer/peers.h"
+#include "node/replication/resync/page_pull.h"
 #include "node/wal/wal_buffer.h"
 #include "store/store_flash.h"
 
@@ -427,6 +429,21 @@ Test(flash_reply, writer_waits_for_the_next_block_and_evicts_nothing)
     cr_expect_eq(woken, 1);
     cr_expect_str_eq(say(""), "STORED\r\n");
     cr_expect(metric(M_EVICTIONS) == 0 && metric(M_FLASH_WRITER_WAITS) == 1);
+}
+
+Test(flash_reply, resync_that_waits_for_room_makes_the_flash_thread_free_enough)
+{
+    struct peers peers = { .worker = n.worker };
+    struct link link = { .peers = &peers, .state = LINK_UP };
+    const struct page_pull pull = { .asked = n.now };
+
+    (void)set_until_blocked();
+    atomic_store(&n.node->flash->demand, 0);
+    cr_assert_not(page_pull_is_due(&link, &pull, pull.asked));
+    r.holds_writer = false;
+    flash_rig_settle(&r);
+    cr_expect_eq(store_room(n.node->store, FLASH_ADMIT_PIECE), STORE_ROOM_AMPLE);
+    cr_expect(page_pull_is_due(&link, &pull, pull.asked));
 }
 
 Test(flash_reply, writer_waits_long_only_once_in_ten_seconds)
