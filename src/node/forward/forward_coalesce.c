@@ -57,6 +57,7 @@ recent_join(struct client *d, struct link *l, const struct link_get *g, struct r
     }
     j->link = l;
     j->origin = own && request_stream_is_later(r->origin, own->origin) ? own->origin : r->origin;
+    l->open_frame->origin = j->origin; /* it is the client's, and takes its next commands */
     deferred_attach(&j->deferred, d, DEFERRED_FORWARD);
     j->block = r->block;
     sendq_hold(j->block);

@@ -263,20 +263,25 @@ request_send(struct request *r)
     return end;
 }
 
-/* True until the node that has refused r has answered the rest of its stream. */
-static bool
-request_awaits_stream(const struct request *r)
+/* Returns a request of r's stream that the node which has refused r has yet to answer, or NULL.
+ * last: that of the previous retry, which spares a long pipeline further searches. */
+static const struct request *
+request_find_rest(const struct request *r, const struct request *last)
 {
-    const struct request *q =
-        r->refuser != 0 ? request_find_unanswered(r->deferred.client->deferred, r->refuser) : NULL;
-
-    return q != NULL && !request_stream_is_later(q->origin, r->origin);
+    if (r->refuser == 0) {
+        return NULL;
+    }
+    if (!last || last->deferred.client != r->deferred.client || last->link->node != r->refuser) {
+        last = request_find_unanswered(r->deferred.client->deferred, r->refuser);
+    }
+    return last && !request_stream_is_later(last->origin, r->origin) ? last : NULL;
 }
 
 void
 forward_retry_step(struct peers *p, usec_t now)
 {
-    struct request *r = p->retrying, *next, *waiting = NULL;
+    struct request *r = p->retrying, *next;
+    const struct request *rest = NULL;
 
     if (!r || now < p->retrying_at) {
         return;
@@ -289,11 +294,10 @@ forward_retry_step(struct peers *p, usec_t now)
             forward_fail(r, RPL_PEER_DOWN);
             continue;
         }
-        /* The refused commands of a long pipeline need only one search. */
-        if ((waiting && waiting->deferred.client == r->deferred.client &&
-             waiting->refuser == r->refuser) ||
-            request_awaits_stream(r)) {
-            waiting = r;
+        if ((rest = request_find_rest(r, rest)) != NULL) {
+            if (link_is_congested(rest->link) && r->deadline < rest->deadline + LINK_LATE) {
+                r->deadline = rest->deadline + LINK_LATE; /* overload.h may keep both */
+            }
             forward_retry_start(r, p->retrying_at);
             continue;
         }

@@ -18,9 +18,15 @@ struct refusal {
     uint32_t stream; /* the latest */
 };
 
+struct refusal_slot {
+    struct refusal any, write;
+    uint64_t hash; /* of the first key that its latest stream was refused, */
+    node_id named; /* ... and the primary in that reply */
+};
+
 /* Keys share the slots.  A needless refusal costs one round trip, because its retry passes. */
 struct retry_order_refusals {
-    struct refusal any[REFUSAL_SLOTS], write[REFUSAL_SLOTS];
+    struct refusal_slot slot[REFUSAL_SLOTS];
 };
 
 static bool
@@ -38,14 +44,13 @@ refusal_covers(const struct refusal *r, uint32_t stream, usec_t now)
 static void
 refusal_add(struct refusal *r, uint32_t stream, usec_t now)
 {
-    if (!refusal_covers(r, stream, now)) {
-        *r = (struct refusal){ .until = now + REFUSAL_LASTS, .stream = stream };
-    }
+    r->stream = refusal_covers(r, stream, now) ? r->stream : stream;
+    r->until = now + REFUSAL_LASTS;
 }
 
 bool
 retry_order_refuse(struct retry_order_refusals **refusals, const struct peer_frame *f,
-                   const struct command *c, usec_t now)
+                   const struct command *c, node_id *named, usec_t now)
 {
     if ((f->flags & PEER_STREAM) == 0) {
         return true;
@@ -53,9 +58,17 @@ retry_order_refuse(struct retry_order_refusals **refusals, const struct peer_fra
     if (*refusals == NULL && (*refusals = calloc(1, sizeof **refusals)) == NULL) {
         return false;
     }
-    refusal_add(&(*refusals)->any[c->hash % REFUSAL_SLOTS], f->origin, now);
+    struct refusal_slot *s = &(*refusals)->slot[c->hash % REFUSAL_SLOTS];
+
+    if (!refusal_covers(&s->any, f->origin, now)) {
+        s->hash = c->hash;
+        s->named = *named;
+    } else if (s->hash == c->hash) {
+        *named = s->named;
+    }
+    refusal_add(&s->any, f->origin, now);
     if (!command_only_reads(c)) {
-        refusal_add(&(*refusals)->write[c->hash % REFUSAL_SLOTS], f->origin, now);
+        refusal_add(&s->write, f->origin, now);
     }
     return true;
 }
@@ -64,10 +77,10 @@ bool
 retry_order_follows_refusal(const struct retry_order_refusals *refusals, const struct peer_frame *f,
                             const struct command *c, usec_t now)
 {
-    const struct refusal *slots = command_only_reads(c) ? refusals->write : refusals->any;
+    const struct refusal_slot *s = &refusals->slot[c->hash % REFUSAL_SLOTS];
 
     return (f->flags & PEER_STREAM) != 0 && c->key.len > 0 &&
-           refusal_covers(&slots[c->hash % REFUSAL_SLOTS], f->origin, now);
+           refusal_covers(command_only_reads(c) ? &s->write : &s->any, f->origin, now);
 }
 
 static bool

@@ -17,6 +17,7 @@
 #pragma once
 #include "base/clock.h"
 #include "base/slice.h"
+#include "types/cluster.h"
 #include <stdbool.h>
 
 struct command;
@@ -25,10 +26,11 @@ struct request;
 struct retry_order_refusals; /* of one connection; the caller frees it with free() */
 struct worker;
 
-/* Notes that a command of that frame is refused.  *refusals starts as NULL.  Returns false if out
- * of memory. */
+/* Notes that a command of that frame is refused.  *refusals starts as NULL.  Changes *named, the
+ * primary for the reply, so that the retries on one key take the same way.  Returns false if out of
+ * memory. */
 bool retry_order_refuse(struct retry_order_refusals **refusals, const struct peer_frame *f,
-                        const struct command *c, usec_t now);
+                        const struct command *c, node_id *named, usec_t now);
 /* True if the command may follow a refused one, and must be refused too. */
 bool retry_order_follows_refusal(const struct retry_order_refusals *refusals,
                                  const struct peer_frame *f, const struct command *c, usec_t now);

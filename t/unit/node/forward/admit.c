@@ -3,10 +3,12 @@
  */
 #include "base/rng.h"
 #include "mesh.h"
+#include "node/forward/retry_order.h"
 #include "node/wal/wal_buffer.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define READ_ONLY "SERVER_ERROR the disk failed, writes are refused\r\n"
 
@@ -253,4 +255,46 @@ Test(admit, get_does_not_overtake_a_refused_write_in_the_frame_of_another_client
     (void)snprintf(want, sizeof want, "STORED\r\nVALUE %s 0 1\r\n1\r\nEND\r\n", remote);
     expect_reply(want);
     drive_fini(&reader);
+}
+
+Test(admit, write_does_not_overtake_a_refused_get_in_the_frame_of_another_client)
+{
+    struct view *view = settled_primary_view();
+    struct drive reader;
+    char request[256];
+    size_t size = (size_t)snprintf(request, sizeof request, "get %s\r\n", remote);
+
+    mesh_client(&mesh, 0, &reader);
+    mesh.mute[0][1] = view->waits = true;
+    (void)drive_turn(&reader, request, size, DRIVE_ALL, DRIVE_ALL);
+    mesh.piece = mesh.wire[0][1].link->out.unsent; /* the first frame arrives alone */
+    size +=
+        (size_t)snprintf(request + size, sizeof request - size, "set %s 0 0 1\r\n1\r\n", remote);
+    (void)drive_turn(&client, request, size, DRIVE_ALL, DRIVE_ALL);
+    (void)mesh_step(&mesh);
+    view->waits = false;
+    mesh_pump(&mesh);
+    release_replies();
+    cr_expect(eq(i64, drive_metric(&mesh.node[0], M_COALESCED), 1));
+    expect_reply("END\r\nSTORED\r\n");
+    drive_fini(&reader);
+}
+
+Test(admit, refusals_of_one_key_in_one_stream_name_the_same_primary)
+{
+    struct retry_order_refusals *refusals = NULL;
+    const struct command c = { .op = OP_DELETE, .key = SLICE("k"), .hash = 1 };
+    static const struct {
+        uint32_t stream;
+        node_id named, sent;
+    } rows[] = { { 1, 0, 0 }, { 1, 7, 0 }, { 2, 7, 7 }, { 2, 0, 7 } };
+
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct peer_frame f = { .flags = PEER_STREAM, .origin = rows[i].stream };
+        node_id named = rows[i].named;
+
+        cr_assert(retry_order_refuse(&refusals, &f, &c, &named, 1));
+        cr_expect(eq(u64, named, rows[i].sent));
+    }
+    free(refusals);
 }

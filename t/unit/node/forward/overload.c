@@ -373,6 +373,28 @@ Test(overload, receive_buffers_regrow_after_the_last_wasted_value)
     }
 }
 
+Test(overload, refused_delete_is_kept_as_long_as_the_rest_of_its_stream)
+{
+    begin("replicas=1");
+    struct view *view = (struct view *)atomic_load(&mesh.node[1].node->view);
+
+    warm_up(&other, second);
+    congest();
+    release();
+    mesh.mute[0][1] = view->waits = true;
+    SAY(&other, "delete %s\r\n", second);
+    mesh_pump(&mesh);
+    mesh.deaf[0][1] = true;
+    SAY(&other, "delete %s\r\n", remote);
+    mesh.mute[0][1] = view->waits = false;
+    for (unsigned i = 0; i < 30; i++) {
+        mesh_wait(&mesh, 50 * USEC_PER_MSEC);
+    }
+    release();
+    mesh_wait(&mesh, 50 * USEC_PER_MSEC);
+    cr_expect(has_got(&other, "NOT_FOUND\r\nNOT_FOUND\r\n"));
+}
+
 Test(overload, kept_delete_that_may_have_run_leaves_no_old_value)
 {
     begin("replicas=1");
