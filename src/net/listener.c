@@ -80,19 +80,52 @@ listener_on_regrow(struct ev_loop *ev, struct ev_timer *w, int events)
     listener_set_backlog(l, 2 * l->backlog);
 }
 
+/* Returns the size as socket_size_input() takes it; the kernel has doubled it. */
+static int
+input_of(const struct listener *l)
+{
+    int bytes = 2 * SOCKET_INPUT_USUAL;
+    socklen_t len = sizeof bytes;
+
+    (void)getsockopt(l->io.fd, SOL_SOCKET, SO_RCVBUF, &bytes, &len);
+    return bytes / 2;
+}
+
 static void
 listener_set_input(struct listener *l, int bytes)
 {
+    l->usual_input = l->input_max == 0 ? input_of(l) : l->usual_input;
     /* With a fixed size, its connections would never get the window scale for a larger one. */
-    if (socket_size_input(l->io.fd, bytes > 0 ? bytes : SOCKET_INPUT_USUAL, true)) {
+    if (socket_size_input(l->io.fd, bytes > 0 ? bytes : l->usual_input, true)) {
         l->input_max = bytes;
     }
 }
 
-bool
-listener_limit_input(struct listener *l, int bytes, int fd, bool is_remote)
+/* False for a client on this machine, whichever of its addresses it uses. */
+static bool
+is_remote(int fd)
 {
-    bool has_inherited = l->input_max > 0, is_limited = bytes > 0 && is_remote;
+    union {
+        struct sockaddr any;
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    } own = { 0 }, peer = { 0 };
+    socklen_t own_len = sizeof own, peer_len = sizeof peer;
+
+    if (getsockname(fd, &own.any, &own_len) < 0 || getpeername(fd, &peer.any, &peer_len) < 0) {
+        return false;
+    }
+    if (own.any.sa_family == AF_INET6) {
+        return !IN6_ARE_ADDR_EQUAL(&own.v6.sin6_addr, &peer.v6.sin6_addr);
+    }
+    return own.v4.sin_addr.s_addr != peer.v4.sin_addr.s_addr &&
+           ntohl(peer.v4.sin_addr.s_addr) >> IN_CLASSA_NSHIFT != IN_LOOPBACKNET;
+}
+
+bool
+listener_limit_input(struct listener *l, int bytes, int fd)
+{
+    bool has_inherited = l->input_max > 0;
 
     if (l->local.ss_family == AF_UNIX) {
         return false;
@@ -100,7 +133,7 @@ listener_limit_input(struct listener *l, int bytes, int fd, bool is_remote)
     if (bytes != l->input_max) {
         listener_set_input(l, bytes);
     }
-    if (is_limited) {
+    if (bytes > 0 && is_remote(fd)) {
         return socket_size_input(fd, bytes, false);
     }
     if (has_inherited) {
@@ -112,12 +145,8 @@ listener_limit_input(struct listener *l, int bytes, int fd, bool is_remote)
 void
 listener_recover(struct listener *l, int backlog)
 {
-    int bytes = SOCKET_INPUT_USUAL;
-    socklen_t len = sizeof bytes;
-
-    (void)getsockopt(l->io.fd, SOL_SOCKET, SO_RCVBUF, &bytes, &len);
-    if (bytes < SOCKET_INPUT_USUAL) {
-        listener_set_input(l, 0);
+    if (l->local.ss_family != AF_UNIX && input_of(l) < SOCKET_INPUT_USUAL / 2) {
+        (void)socket_size_input(l->io.fd, SOCKET_INPUT_USUAL, true);
     }
     if (backlog_of(l) == SHORT_BACKLOG) {
         (void)listen(l->io.fd, backlog);

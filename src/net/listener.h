@@ -29,7 +29,7 @@ struct listener {
     struct ev_io               io;
     struct ev_timer            regrow;
     int                        backlog, usual_backlog; /* while it is shortened; else 0 */
-    int                        input_max; /* of listener_limit_input() */
+    int                        input_max, usual_input; /* of listener_limit_input() */
     bool                       is_open;
     struct loop               *loop; /* NULL until started */
     const struct listener_ops *ops;
@@ -63,8 +63,8 @@ void listener_resume(struct listener *l);
 bool listener_shed(struct listener *l, int fd);
 /* Lets later TCP clients start with a receive buffer of so many bytes; 0: the usual one.  The same
  * holds for fd, just accepted.  Returns true if fd keeps that size until socket_size_input(), which
- * it does only if is_remote. */
-bool listener_limit_input(struct listener *l, int bytes, int fd, bool is_remote);
+ * it does only if its client is on another machine. */
+bool listener_limit_input(struct listener *l, int bytes, int fd);
 /* Gives an adopted socket this backlog, and the usual receive buffer, if a process has crashed
  * while they were reduced. */
 void listener_recover(struct listener *l, int backlog);

@@ -9,6 +9,9 @@
 #include <unistd.h>
 
 #define RECEIVE_LOCK 2 /* the kernel's SOCK_RCVBUF_LOCK, which the C library does not define */
+#if !defined SO_BUF_LOCK && (defined __x86_64__ || defined __aarch64__)
+#define SO_BUF_LOCK 72 /* musl and older headers lack it */
+#endif
 
 err_t
 socket_fail(int fd, struct err_detail *d, const char *what)
@@ -48,13 +51,15 @@ bool
 socket_size_input(int fd, int bytes, bool may_grow)
 {
 #ifdef SO_BUF_LOCK
-    int locks = 0;
+    int locks = 0, window = 1 << 30;
     socklen_t len = sizeof locks;
 
     if (getsockopt(fd, SOL_SOCKET, SO_BUF_LOCK, &locks, &len) < 0 ||
         setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof bytes) < 0) {
         return false;
     }
+    /* TCP remembers the window of a small buffer as its limit. */
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_WINDOW_CLAMP, &window, sizeof window);
     locks &= ~RECEIVE_LOCK;
     return !may_grow || setsockopt(fd, SOL_SOCKET, SO_BUF_LOCK, &locks, sizeof locks) == 0;
 #else

@@ -16,5 +16,5 @@ MUST_CHECK err_t socket_enable(int fd, int level, int name, struct err_detail *d
  * many more without an answer.  Unacknowledged data has the same total time. */
 MUST_CHECK err_t socket_keep_alive(int fd, int seconds, struct err_detail *d);
 /* Sizes the kernel's receive buffer for about so many bytes.  may_grow: the kernel tunes it from
- * there.  Does nothing and returns false before Linux 5.14, which cannot undo a fixed size. */
+ * there.  Does nothing and returns false before Linux 5.15, which cannot undo a fixed size. */
 bool socket_size_input(int fd, int bytes, bool may_grow);

@@ -73,15 +73,24 @@ def clients_that_give_up_are_refused_until_they_stop():
         tap.is_({conn.line() for _ in range(200)}, {STORED}, "a pipeline is no longer refused")
 
 
-def receive_buffer(node, conn):
-    """Returns the bytes that the node's kernel may buffer for the connection."""
+def receive_limit(node, conn, name):
+    """Returns rb, the node's buffer for the connection, or rcv_ssthresh, its window."""
     conn.ask(b"mn\r\n")
-    said = subprocess.run(["nsenter", "-t", str(node.pid), "-n", "ss", "-tmnH", "dport",
+    said = subprocess.run(["nsenter", "-t", str(node.pid), "-n", "ss", "-tminH", "dport",
                            str(conn.sock.getsockname()[1])], capture_output=True, check=True)
-    return int(re.search(rb",rb(\d+)", said.stdout)[1])
+    return int(re.search(rb"\b%s:?(\d+)" % name, said.stdout)[1])
+
+
+def has_wide_window(node, conn):
+    """True if the window exceeds 64 KiB, which also needs a window scale."""
+    conn.set(b"large", overloading.VALUE * 10)
+    return receive_limit(node, conn, b"rcv_ssthresh") > 1 << 16
 
 
 def clients_that_flood_a_node_get_small_buffers_until_they_stop():
+    if tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (5, 15):
+        tap.skip("small buffers", "needs Linux 5.15")
+        return
     with slow_cluster() as (c, _), contextlib.ExitStack() as stack:
         node, keys = c.node(0), [b"old:%d" % n for n in range(60)]
         early = stack.enter_context(node.conn())
@@ -89,7 +98,7 @@ def clients_that_flood_a_node_get_small_buffers_until_they_stop():
 
         def small_connection():
             conn = stack.enter_context(node.conn())
-            return receive_buffer(node, conn) < 16384 and conn
+            return receive_limit(node, conn, b"rb") < 16384 and conn
 
         with overloading.writers(node, 16, timeout=1):
             late = poll(small_connection)
@@ -100,9 +109,9 @@ def clients_that_flood_a_node_get_small_buffers_until_they_stop():
                     sock.sendall(b"delete %s noreply\r\n" % key)
         tap.ok(poll(lambda: not any(map(early.get, keys))), "all deletes take effect")
         tap.ok(poll(lambda: "writes_slowed" not in findings(node)), "the finding ends")
-        tap.ok(poll(lambda: receive_buffer(node, late) > 100000), "the connection's buffer grows")
+        tap.ok(poll(lambda: has_wide_window(node, late)), "the connection's window grows")
         with node.conn() as conn:
-            tap.ok(receive_buffer(node, conn) > 100000, "a new one has the usual size")
+            tap.ok(poll(lambda: has_wide_window(node, conn)), "so does that of a new one")
 
 
 def deletes_outlast_their_connection():

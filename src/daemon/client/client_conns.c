@@ -302,8 +302,7 @@ client_hide(struct client_conn *c)
 void
 client_limit_input(struct client_conn *c, struct listener *l, int bytes)
 {
-    c->has_small_input =
-        listener_limit_input(l, bytes, c->channel.fd, bytes > 0 && !conn_is_local(c->row));
+    c->has_small_input = listener_limit_input(l, bytes, c->channel.fd);
 }
 
 void

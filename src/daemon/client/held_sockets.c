@@ -72,11 +72,15 @@ held_sockets_open_tcp(struct systemd_sockets *held, struct listener *l, const st
                       int backlog, struct err_detail *d)
 {
     int fd = socket_take(held, ai->ai_addr, ai->ai_addrlen, backlog);
+    err_t e;
 
     if (fd >= 0) {
-        return listener_adopt(l, fd, d);
+        if ((e = listener_adopt(l, fd, d)) == ERR_OK) {
+            listener_recover(l, backlog);
+        }
+        return e;
     }
-    err_t e = listener_open_tcp(l, ai->ai_addr, ai->ai_addrlen, backlog, d);
+    e = listener_open_tcp(l, ai->ai_addr, ai->ai_addrlen, backlog, d);
     if (e == ERR_INUSE && held->count > 0) { /* 127.0.0.1 is in the way of 0.0.0.0, for example */
         held_sockets_close(held);
         e = listener_open_tcp(l, ai->ai_addr, ai->ai_addrlen, backlog, d);

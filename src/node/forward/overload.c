@@ -45,7 +45,9 @@ overload_admit(struct client *client, const struct command *c, uint16_t node)
     if (overload_may_refuse(c) && fair_queue_refuses(client)) {
         metric_add(&w->metrics, M_OVERLOAD_REFUSED, 1);
         overload_log_add(client, charge.bytes, l != NULL ? l->node : 0, l == NULL, true);
-        if (c->has_value) {
+        /* A node that stands still is no reason to slow down the clients of all others. */
+        if (c->has_value &&
+            (l == NULL || !link_check_stall(l) || overload_log_input_max(w->node, w->now) > 0)) {
             overload_log_add_waste(client);
         }
         return OVERLOAD_REFUSE;
