@@ -123,7 +123,7 @@ is_remote(int fd)
 }
 
 bool
-listener_limit_input(struct listener *l, int bytes, int fd)
+listener_limit_input(struct listener *l, int bytes, int fd, int fd_bytes)
 {
     bool has_inherited = l->input_max > 0;
 
@@ -133,8 +133,8 @@ listener_limit_input(struct listener *l, int bytes, int fd)
     if (bytes != l->input_max) {
         listener_set_input(l, bytes);
     }
-    if (bytes > 0 && is_remote(fd)) {
-        return socket_size_input(fd, bytes, false);
+    if (fd_bytes > 0 && is_remote(fd)) {
+        return socket_size_input(fd, fd_bytes, false);
     }
     if (has_inherited) {
         (void)socket_size_input(fd, SOCKET_INPUT_USUAL, true);

@@ -146,6 +146,23 @@ acceptor_secure(const struct acceptor *acceptor, const struct listener *l, struc
     return channel->tls != NULL;
 }
 
+/* Tells the log and the watchers of a new client. */
+static void
+client_announce(struct node *n, const struct conn_addr *from, int fd, usec_t now)
+{
+    if (log_wants(LOG_LEVEL_DEBUG)) {
+        char text[160];
+
+        conn_addr_print(from, text, sizeof text);
+        log_line(LOG_LEVEL_DEBUG, "listener: <%d new client %s", fd, text);
+    }
+    if (watches_streams(n->watches) & WATCH_CONNEVENTS) {
+        struct watch_from here = { n->watches, &n->shared, node_time(n, now) };
+
+        watch_connected(&here, from, fd);
+    }
+}
+
 static void
 acceptor_on_accepted(void *arg, struct listener *l, int fd, const struct sockaddr_storage *peer)
 {
@@ -167,17 +184,7 @@ acceptor_on_accepted(void *arg, struct listener *l, int fd, const struct sockadd
         acceptor_refuse(acceptor, l, fd);
         return;
     }
-    if (log_wants(LOG_LEVEL_DEBUG)) {
-        char text[160];
-
-        conn_addr_print(&from, text, sizeof text);
-        log_line(LOG_LEVEL_DEBUG, "listener: <%d new client %s", fd, text);
-    }
-    if (watches_streams(n->watches) & WATCH_CONNEVENTS) {
-        struct watch_from here = { n->watches, &n->shared, node_time(n, now) };
-
-        watch_connected(&here, &from, fd);
-    }
+    client_announce(n, &from, fd, now);
     queue = n->settings->net.napi_ids > 0 ? napi_of(fd) : 0;
     c = acceptor_secure(acceptor, l, &channel)
             ? client_new(n, &channel, (enum session_accepts)l->tag, &from, local, now)
@@ -187,7 +194,7 @@ acceptor_on_accepted(void *arg, struct listener *l, int fd, const struct sockadd
         channel_close(&channel);
         return;
     }
-    client_limit_input(c, l, overload_log_input_max(n, now));
+    client_limit_input(c, n, l, now);
     metric_add(&n->shared, M_TOTAL_CONNS, 1);
     metric_add(&n->shared, M_CURR_CONNS, 1);
     atomic_fetch_add(&acceptor->inside, 1);

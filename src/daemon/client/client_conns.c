@@ -300,9 +300,16 @@ client_hide(struct client_conn *c)
 }
 
 void
-client_limit_input(struct client_conn *c, struct listener *l, int bytes)
+client_limit_input(struct client_conn *c, const struct node *n, struct listener *l, usec_t now)
 {
-    c->has_small_input = listener_limit_input(l, bytes, c->channel.fd);
+    int least = overload_log_input_max(n, NULL, now);
+    int own = least > 0 ? overload_log_input_max(n, &c->row->peer.addr, now) : 0;
+
+    c->has_small_input = listener_limit_input(l, least, c->channel.fd, own);
+    /* A client that only writes leaves them unread. Its close then discards what is unsent. */
+    if (least > 0 && c->channel.tls != NULL) {
+        tls_omit_tickets(c->channel.tls);
+    }
 }
 
 void

@@ -64,9 +64,11 @@ client_is_watched(const struct client_conn *c)
 
 /* Lets a receive buffer that was limited grow with the limit. */
 static void
-client_follow_input_max(struct client_conn *c, int bytes)
+client_follow_input_max(struct client_conn *c, usec_t now)
 {
     if (c->has_small_input && c->phase == CLIENT_STREAM) {
+        int bytes = overload_log_input_max(c->owner->worker->node, &c->row->peer.addr, now);
+
         (void)socket_size_input(c->row->fd, bytes > 0 ? bytes : SOCKET_INPUT_USUAL, bytes == 0);
         c->has_small_input = bytes > 0;
     }
@@ -87,7 +89,6 @@ clients_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
 {
     struct client_conns *all = w->data;
     bool watch = SETTINGS_LIVE(all->worker->node->settings->net.idle_timeout) > 0;
-    int input_max = overload_log_input_max(all->worker->node, all->loop->now);
     struct client_conn *next;
 
     (void)events;
@@ -96,7 +97,7 @@ clients_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
         uint64_t key = client_key(c);
 
         next = c->next;
-        client_follow_input_max(c, input_max);
+        client_follow_input_max(c, all->loop->now);
         watch |= client_is_watched(c);
         if ((key != 0 && !node_has_key(all->worker->node, key)) || client_lacks_login(c) ||
             c->refused_sweeps == REFUSED_SWEEPS ||

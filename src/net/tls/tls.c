@@ -200,6 +200,12 @@ tls_new(struct tls_context *c, int fd)
     return t;
 }
 
+void
+tls_omit_tickets(struct tls *t)
+{
+    (void)SSL_set_num_tickets(t->ssl, 0);
+}
+
 bool
 tls_expect(struct tls *t, const char *name)
 {

@@ -74,6 +74,8 @@ void tls_context_free(struct tls_context *c);
 
 /* The caller keeps ownership of fd.  Returns NULL if out of memory.  Free with tls_free(). */
 struct tls *tls_new(struct tls_context *c, int fd);
+/* Sends no TLS 1.3 session tickets.  Call before the handshake. */
+void tls_omit_tickets(struct tls *t);
 /* Overrides the expected peer name.  Call before the handshake.  False if out of memory. */
 MUST_CHECK bool tls_expect(struct tls *t, const char *name);
 /* Also accepts a certificate for this DNS name or address.  Call before the handshake.  Stores the

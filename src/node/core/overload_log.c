@@ -64,19 +64,27 @@ overload_log_add(const struct client *client, uint32_t bytes, node_id node, bool
     }
 }
 
+static size_t
+source_of(const struct addr *from)
+{
+    return hash_bytes(from->ip, sizeof from->ip) % OVERLOAD_SOURCES;
+}
+
 void
 overload_log_add_waste(const struct client *client)
 {
+    struct overload_log *all = &client->worker->node->overload;
+
     if (client->row != NULL && !client->is_datagram && !conn_is_local(client->row)) {
-        atomic_store_explicit(&client->worker->node->overload.wasted_at, client->worker->now,
-                              memory_order_relaxed);
+        atomic_store(&all->wasted_at, client->worker->now);
+        atomic_store(&all->wasted_by[source_of(&client->row->peer.addr)], client->worker->now);
     }
 }
 
 int
-overload_log_input_max(const struct node *n, usec_t now)
+overload_log_input_max(const struct node *n, const struct addr *from, usec_t now)
 {
-    usec_t at = atomic_load_explicit(&n->overload.wasted_at, memory_order_relaxed);
+    usec_t at = from != NULL ? n->overload.wasted_by[source_of(from)] : n->overload.wasted_at;
     usec_t steps = now - at > INPUT_HOLD ? (now - at - INPUT_HOLD) / INPUT_STEP : 0;
 
     return at != 0 && steps < INPUT_STEPS ? INPUT_MIN << steps : 0;

@@ -19,14 +19,14 @@ void overload_log_add(const struct client *client, uint32_t bytes, node_id node,
 void overload_log_add_waste(const struct client *client);
 
 /*
- * Returns the bytes that the kernel may buffer for a new client on another machine; 0: no limit.
- * Any thread.
+ * Returns the bytes that the kernel may buffer for a new client at that address; 0: no limit.
+ * NULL: the least of all addresses. Any thread.
  *
  * Clients that time out come back on new connections, and fill those buffers with values that are
  * never stored. That traffic would starve the links between the nodes. So the limit is small for
  * ten seconds after such a value. Then it doubles step by step, until values are wasted again.
  */
-int overload_log_input_max(const struct node *n, usec_t now);
+int overload_log_input_max(const struct node *n, const struct addr *from, usec_t now);
 
 /* Notes that new clients come faster than they can be served. Any thread. */
 void overload_log_add_storm(struct node *n, usec_t now);

@@ -12,6 +12,7 @@
 #define FAIR_QUEUE_WAYS   8u
 /* Two tenants with the same remainder of their hashes only take turns at each window. */
 #define FAIR_QUEUE_SHARES 1021u
+#define OVERLOAD_SOURCES  251u
 
 struct client;
 
@@ -53,10 +54,11 @@ struct overload_log {
     struct spin lock;
     struct overload_log_entry last;
     /* These need no lock. */
-    _Atomic usec_t waited_at;                  /* when a client last waited for its turn */
-    _Atomic usec_t storm_until;                /* see overload_log_add_storm() */
-    _Atomic usec_t wasted_at;                  /* see overload_log_add_waste() */
-    _Atomic int64_t served[FAIR_QUEUE_SHARES]; /* bytes of a tenant, at all full windows */
+    _Atomic usec_t waited_at;                   /* when a client last waited for its turn */
+    _Atomic usec_t storm_until;                 /* see overload_log_add_storm() */
+    _Atomic usec_t wasted_at;                   /* see overload_log_add_waste() */
+    _Atomic usec_t wasted_by[OVERLOAD_SOURCES]; /* the same, by a hash of the address */
+    _Atomic int64_t served[FAIR_QUEUE_SHARES];  /* bytes of a tenant, at all full windows */
     _Atomic int64_t most_served;
 };
 

@@ -15,6 +15,18 @@ overload_may_refuse(const struct command *c)
                                       c->op == OP_TRANSACT || c->exptime < 0);
 }
 
+/* True if a link is congested and moves. One that stands still is no sign of overload. */
+static bool
+links_starve(const struct worker *w)
+{
+    const struct link *l = w->peers->first;
+
+    while (l != NULL && !(link_is_congested(l) && !link_check_stall(l))) {
+        l = l->next;
+    }
+    return l != NULL;
+}
+
 enum overload_verdict
 overload_admit(struct client *client, const struct command *c, uint16_t node)
 {
@@ -45,9 +57,7 @@ overload_admit(struct client *client, const struct command *c, uint16_t node)
     if (overload_may_refuse(c) && fair_queue_refuses(client)) {
         metric_add(&w->metrics, M_OVERLOAD_REFUSED, 1);
         overload_log_add(client, charge.bytes, l != NULL ? l->node : 0, l == NULL, true);
-        /* A node that stands still is no reason to slow down the clients of all others. */
-        if (c->has_value &&
-            (l == NULL || !link_check_stall(l) || overload_log_input_max(w->node, w->now) > 0)) {
+        if (c->has_value && links_starve(w)) {
             overload_log_add_waste(client);
         }
         return OVERLOAD_REFUSE;

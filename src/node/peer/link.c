@@ -107,7 +107,7 @@ link_is_congested(const struct link *l)
     const struct worker *w = l->peers->worker;
 
     return (w->now < l->congested_until ||
-            (!l->is_refused && overload_log_input_max(w->node, w->now) > 0)) &&
+            (!l->is_refused && overload_log_input_max(w->node, NULL, w->now) > 0)) &&
            !l->is_gone;
 }
 

@@ -92,7 +92,7 @@ struct request {
             node_id         awaited;     /* the node that has delayed earlier attempts, or 0 */
             usec_t          resent;      /* with awaited: when this attempt began */
             struct request *joiners;     /* COALESCED requests that share one of its replies */
-            node_id         refuser;     /* the node whose NOT_OWNER it is to retry, or 0 */
+            node_id         refuser;     /* the node that has sent that NOT_OWNER, or 0 */
             uint32_t        origin;      /* its stream: retry_order.h */
             uint8_t         renewals;    /* of its deadline */
             uint8_t         turned_away; /* NOT_OWNER replies so far */

@@ -74,8 +74,13 @@ worker_notice_stall(struct worker *w, usec_t now)
 {
     usec_t paused = heartbeat_beat(&w->node->heartbeat, now);
 
-    if (__builtin_expect(paused != w->paused || now - w->now > SLEPT_MIN, 0) &&
-        w->view->replicas > 1 &&
+    if (__builtin_expect(paused == w->paused && now - w->now < LINK_STALL, 1)) {
+        return;
+    }
+    if (now - peers_due(w->peers) >= LINK_STALL / 2) { /* it has not just been idle */
+        w->fair.stalled_at = now;
+    }
+    if ((paused != w->paused || now - w->now > SLEPT_MIN) && w->view->replicas > 1 &&
         atomic_load_explicit(&w->node->clock_held, memory_order_relaxed) == 0) {
         w->slept_view = w->view->number;
         w->slept_until = now + SLEPT_WAIT;

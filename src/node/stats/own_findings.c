@@ -165,7 +165,8 @@ overload_check(struct finding_list *l, const struct worker *w)
 
     finding_list_add_if(l, FINDING_connection_storm,
                         w->now < atomic_load(&w->node->overload.storm_until));
-    finding_list_add_if(l, FINDING_writes_slowed, overload_log_input_max(w->node, w->now) > 0);
+    finding_list_add_if(l, FINDING_writes_slowed,
+                        overload_log_input_max(w->node, NULL, w->now) > 0);
     if (refuses || (w->now - e.at < OVERLOAD_LOG_GAP && e.at - e.since >= THROTTLED_MIN)) {
         finding_list_add(l, refuses ? FINDING_overloaded : FINDING_throttled, 0, "%s for %s\t%s",
                          e.is_replica ? "copies" : "commands",

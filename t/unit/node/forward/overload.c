@@ -179,6 +179,20 @@ Test(overload, clients_that_give_up_during_a_pause_cause_no_refusal)
     cr_expect(has_got(&other, "STORED\r\n"));
 }
 
+Test(overload, clients_that_have_given_up_during_a_pause_of_this_node_cause_no_refusal)
+{
+    begin("replicas=1");
+    SAY(&crowd[10], "get %s\r\n", remote);
+    mesh_pump(&mesh);
+    mesh_wait(&mesh, 500 * USEC_PER_MSEC);
+    (void)fill(&bulk, remote);
+    SAY(&other, "set %s 0 0 1\r\nx\r\n", second);
+    give_up(5);
+    mesh_wait(&mesh, 20 * USEC_PER_MSEC);
+    release();
+    cr_expect(has_got(&other, "STORED\r\n"));
+}
+
 Test(overload, clients_that_keep_giving_up_cause_refusals_despite_stalls)
 {
     begin("replicas=1");
@@ -365,11 +379,11 @@ Test(overload, receive_buffers_regrow_after_the_last_wasted_value)
     begin("replicas=1");
     struct node *n = mesh.node[0].node;
 
-    cr_expect(eq(int, overload_log_input_max(n, 1), 0));
+    cr_expect(eq(int, overload_log_input_max(n, NULL, 1), 0));
     n->overload.wasted_at = 1;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        cr_expect(
-            eq(int, overload_log_input_max(n, 1 + rows[i].seconds * USEC_PER_SEC), rows[i].bytes));
+        cr_expect(eq(int, overload_log_input_max(n, NULL, 1 + rows[i].seconds * USEC_PER_SEC),
+                     rows[i].bytes));
     }
 }
 
