@@ -163,9 +163,10 @@ shown_end(struct store_ctx *c, struct shown *one, unsigned kinds, store_scan_fn 
         metric_add(c->metrics, M_COMPRESS_CORRUPT, 1);
     }
     /* The node stays degraded until the last unverified record is gone, and the crawler may never
-     * come for a few dead ones.  Locking a key removes its dead item. */
-    if (one->kind == 0 &&
-        ((kinds & STORE_ANY) == STORE_UNVERIFIED || (kinds & STORE_REMOVES_DEAD))) {
+     * come for a few dead ones.  A snapshot lacks the touch of a dead stub, so a restart would
+     * bring that value back with its first expiry time.  Locking a key removes its dead item. */
+    if (one->kind == 0 && ((kinds & STORE_ANY) == STORE_UNVERIFIED ||
+                           (kinds & STORE_REMOVES_DEAD) || (r->place != 0 && r->touches != 0))) {
         store_lock_fields(c, r->key, store_hash(r->key), &t);
         store_unlock(&t);
     }

@@ -175,6 +175,24 @@ Test(stub, item_that_was_touched_meanwhile_gets_a_stub_with_its_new_expiry)
     cr_expect(engine_look(e, "key", &h) == STORE_ON_FLASH && h.expires == 1000);
 }
 
+/* A snapshot lacks the touch of such a stub, and the file has the earlier expiry time. */
+Test(stub, scan_takes_a_stub_that_has_expired_by_a_touch_off_the_live_map)
+{
+    struct store_record r = put_on_flash(0), seen = { 0 };
+    struct store_txn t;
+    uint64_t cursor = 0;
+
+    store_flash_logs_touches(store_of(e->ctx));
+    store_lock_fields(e->ctx, key, hash, &t);
+    cr_assert(store_set_expiry(&t, store_seconds(e->ctx) + 2));
+    store_unlock(&t);
+    engine_pass(e, 3);
+    cr_assert(live_map_has(f.map, r.place));
+    while (!store_scan_kinds(e->ctx, &cursor, 100, STORE_ANY, record_keep, &seen)) {
+    }
+    cr_expect(seen.version == 0 && !live_map_has(f.map, r.place));
+}
+
 Test(stub, rewrite_moves_only_a_stub)
 {
     struct store_record first = put_on_flash(0), second = first;
