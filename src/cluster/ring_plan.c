@@ -198,7 +198,7 @@ voter_score(const struct vote_ring *r, const struct choice *chosen, const struct
         }
         other_zones -= chosen->at[i]->zone == m->zone;
     }
-    return health * 16 + other_zones * 2 + ring_plan_is_voter(r, m);
+    return m->is_retired ? 0 : health * 16 + other_zones * 2 + ring_plan_is_voter(r, m);
 }
 
 /* Adds the best member, keeping the order of ids. Returns false if there is none. */

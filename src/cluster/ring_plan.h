@@ -23,6 +23,7 @@ struct plan_member {
     enum plan_state state;
     bool            is_placed; /* has a place in the ring, and is not being replaced */
     bool            is_given_up; /* has left or is forgotten, and has lost its place */
+    bool            is_retired;  /* has ended with its votes, and all members leave it out */
     bool            is_stopping;
     bool            serves;
     bool            is_witness;
@@ -41,6 +42,7 @@ const struct plan_member *ring_plan_find(struct plan_members all, node_id id);
 /*
  * Returns the ring after r, for these entries. Up to five members that own keys by them vote.
  * Members that keep running come first, then those in another zone, then r's voters, then low ids.
+ * A retired member is left out: its place would count against the majority, even after its return.
  *
  * One witness may vote too, beside at least two other voters. So every majority has a node with
  * keys. Only three members vote if those survive the loss of any zone and more would not, as with

@@ -49,6 +49,18 @@ node_is_old(const struct view_node *n)
            (n->info.features & CLUSTER_WITNESSES) == 0;
 }
 
+/* False while an older release may vote: it would choose a retired node again. */
+static bool
+voters_may_retire(const struct view *v)
+{
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        if (n->state < MEMBER_DEAD && !member_can(&n->info, CAN_RETIRE)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Returns view_quorum.owners_max. */
 static uint16_t
 owners_max_of(const struct membership *c, const struct view *v)
@@ -101,7 +113,7 @@ members_tell(struct membership *c, const struct view *v, usec_t now)
 {
     struct plan_member *all = malloc((v->count + (size_t)VOTERS_MAX) * sizeof *all);
     size_t count = 0;
-    bool ok;
+    bool ok, may_retire = voters_may_retire(v);
 
     if (!all) {
         return false;
@@ -115,6 +127,7 @@ members_tell(struct membership *c, const struct view *v, usec_t now)
             .state = node_state(n),
             .is_placed = n->in_ring && n->info.weight > 0 && n->place != RING_REPLACED,
             .is_given_up = n->state == MEMBER_LEFT && (!n->in_ring || n->place == RING_REPLACED),
+            .is_retired = may_retire && n->state == MEMBER_LEFT && n->info.voter_run == 0,
             .is_stopping = n->info.phase >= PHASE_DRAINING,
             .serves = n->serving,
             .is_witness = cluster_member_is_witness(&n->info),

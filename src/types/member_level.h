@@ -42,6 +42,7 @@ enum member_capability {
     CAN_RIGHTS = 5,   /* spreads types/rights_news.h */
     CAN_PRIORITY = 5, /* takes RESYNC with PEER_PRIORITY and PEER_REST */
     CAN_DIGESTS = 5,  /* takes strict words, runs and digests (types/removal_note.h) */
+    CAN_RETIRE = 5,   /* chooses no voter that has stopped without saving its votes */
 };
 
 /* The bits of features that each level has added. The releases test them one by one. */

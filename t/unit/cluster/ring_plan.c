@@ -9,7 +9,7 @@
 static struct plan_member member[16];
 
 /* A letter for each member, with ids from 1: l is live, s stopping, a absent, e ended, r restarted,
- * w a witness, o of an old release, and - has no place. */
+ * w a witness, o of an old release, x retired, and - has no place. */
 static struct plan_members
 members_of(const char *states, const char *zones)
 {
@@ -22,8 +22,9 @@ members_of(const char *states, const char *zones)
             .id = i + 1,
             .run = c == 'r' ? 2 : 1,
             .zone = zones ? (uint64_t)zones[i] : 0,
-            .state = c == 'a' ? PLAN_ABSENT : c == 'e' ? PLAN_ENDED : PLAN_LIVE,
+            .state = c == 'a' ? PLAN_ABSENT : c == 'e' || c == 'x' ? PLAN_ENDED : PLAN_LIVE,
             .is_placed = c != '-',
+            .is_retired = c == 'x',
             .is_stopping = c == 's',
             .is_witness = c == 'w',
             .is_old = c == 'o',
@@ -72,6 +73,8 @@ Test(ring_plan, next_voters_are_running_spread_over_zones_and_stable)
         { "lalllll", NULL, "12345", "13456", "an absent one is replaced" },
         { "sllllll", NULL, "12345", "23456", "so is one that stops" },
         { "llaal", NULL, "12345", "12345", "without a replacement it keeps its vote" },
+        { "lell", NULL, "1234", "1234", "so does a stopped one that may return with its votes" },
+        { "lxll", NULL, "1234", "134", "but none that has ended with them" },
         { "l-ll", NULL, "123", "134", "a node without a place has none" },
         { "llllllll", "aaaaabbc", "12345", "12678", "no zone has a majority" },
         { "llllllw", "aaabbbc", "12345", "12457", "a witness that joins later gets a vote" },

@@ -453,6 +453,25 @@ Test(membership_quorum, drain_does_not_wait_for_a_node_that_has_drained)
     cr_expect(membership_has_left(world.node[2].control));
 }
 
+/* Node 1 has no data directory, so its votes end with its stop. */
+Test(membership_quorum, crash_during_the_restart_of_another_node_leaves_a_majority_of_voters)
+{
+    for (int crashes = 0; crashes < 4; crashes += 2) {
+        quorum_cluster(4, "3");
+        set(0, "join", "somewhere");
+        stop_cleanly(1, false);
+        stop(crashes);
+        pass(10 * SEC);
+        start(1);
+        seeds(1, 0, 4);
+        pass(10 * SEC);
+        cr_expect(serving(1), "node %d has crashed", crashes);
+        expect_all_ready();
+        teardown();
+        setup();
+    }
+}
+
 Test(membership_quorum, forgotten_voters_lose_their_votes)
 {
     struct membership_out out;
