@@ -222,6 +222,7 @@ info_equal(const struct member_info *a, const struct member_info *b)
            cluster_config_diff(&a->asks, &b->asks) == 0 && a->unsaved == b->unsaved &&
            strcmp(a->host, b->host) == 0 && strcmp(a->zone, b->zone) == 0 &&
            a->guards == b->guards && a->rights == b->rights && a->operators == b->operators &&
+           a->first_run == b->first_run &&
            strcmp(a->name, b->name) == 0 && strcmp(a->release, b->release) == 0;
 }
 

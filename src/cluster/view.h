@@ -158,7 +158,9 @@ struct view {
     const struct view *saved;      /* the ring of its last run, with the runs of that time; may be
                                       NULL. Membership owns it */
     bool              has_handed_over; /* in that run, and has yet to judge its records */
-    bool              has_drained; /* likewise, and left the ring; until it is in sync again */
+    bool              lacks_later_writes; /* it has yet to judge them, and a node that served after
+                                             that run has lost its files or is gone */
+    bool              has_drained; /* it has handed over and left the ring; until it is in sync */
     bool              has_missed;  /* the same, or from before a report of missed updates */
     bool              is_foreign;  /* its unverified records are those of another cluster */
     bool              will_return; /* it steps down, and keeps its records for its return */

@@ -380,8 +380,10 @@ bool membership_anti_entropy_is_comparing(const struct membership *c);
 void membership_anti_entropy_on_levels(struct membership *c);
 /* True from a join or resync until this node serves, and has verified its earlier records. */
 bool membership_anti_entropy_was_away(const struct membership *c);
-/* True if it may serve although no round has verified or dropped the records of its last run. After
- * a handover, the ownership walk has to hide them first. */
+/* True if other nodes served after its last run, and no round has judged its records since. */
+bool membership_anti_entropy_has_to_judge(const struct membership *c);
+/* True if it may serve although no round has verified or dropped the records of its last run. If it
+ * has to judge them, the ownership walk has to hide them first. */
 bool membership_anti_entropy_may_serve_first(const struct membership *c);
 /* True if the store has unverified records. */
 bool membership_anti_entropy_has_unverified(const struct membership *c);
@@ -529,6 +531,10 @@ enum restore_result {
 enum restore_result membership_restore_look(struct membership *c, usec_t now);
 /* Returns membership_is_behind(), and reports the first wait for that reason. */
 bool membership_restore_holds_back(struct membership *c, usec_t now);
+/* True if its last run ended after its handover or failover. */
+bool membership_restore_ended_early(const struct membership *c);
+/* True if a node that served at the end of that run cannot bring its later writes any more. */
+bool membership_restore_lacks_later_writes(const struct membership *c, const struct view *v);
 void membership_restore_on_serving(struct membership *c);
 /* This node goes over to another cluster. */
 void membership_restore_on_merge(struct membership *c);

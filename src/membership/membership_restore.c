@@ -13,7 +13,8 @@
  *
  * A new node that meets such nodes waits with them. If it served first, they would take it for the
  * cluster, and their keys would miss until they had offered them. If it has started first, and has
- * founded a cluster, they do not join that one: it joins theirs, and then waits.
+ * founded a cluster, they do not join that one: it joins theirs, and then waits. That includes a
+ * sole seed, which has taken itself for a new cluster.
  *
  * A locked-out node knows that others are running. It waits until it reaches one. With records it
  * waits LOCKED_WAIT more, since the node that rejects it may have newer ones.
@@ -40,6 +41,13 @@ time_lower(usec_t *time, uint64_t saved)
     *time = saved > 0 && saved < (uint64_t)*time ? (usec_t)saved : *time;
 }
 
+/* True if the entry made its node the primary of some keys. */
+static bool
+ring_entry_held(const struct ring_entry *op)
+{
+    return (cluster_entry_is_serving(op) || membership_entry_is_disputed(op)) && op->weight > 0;
+}
+
 /* Returns NULL if out of memory. */
 static struct view *
 saved_view_new(const struct membership *c)
@@ -52,6 +60,9 @@ saved_view_new(const struct membership *c)
 
         v->node[i].serving = cluster_entry_is_serving(op);
         v->node[i].info.nonce = op->run;
+    }
+    if (v) {
+        v->orphans = view_has_orphans(v);
     }
     return v;
 }
@@ -86,6 +97,10 @@ membership_restore_read(struct membership *c, usec_t until, struct slice saved_r
             c->node->delivered_until = m.ring_digest < (uint64_t)now ? (usec_t)m.ring_digest : 0;
         } else if (m.digest == MEMBERSHIP_HANDED_OVER) {
             c->restore.has_handed_over = true;
+        } else if (m.digest == MEMBERSHIP_FIRST_RUN) {
+            c->self.first_run = ~m.ring_digest;
+        } else if (m.digest == MEMBERSHIP_SEEDS) {
+            c->restore.seeds = (uint32_t)~m.ring_digest;
         } else if (m.digest == MEMBERSHIP_OWES_REPAIR) {
             c->restore.owes_repair = true;
         } else if (m.digest != 0) {
@@ -98,6 +113,9 @@ membership_restore_read(struct membership *c, usec_t until, struct slice saved_r
             c->complete.came_from = UINT64_MAX; /* the file does not name that cluster */
         }
     }
+    /* Its id may have changed with its address. */
+    c->restore.was_out = ring_plan_size(c->restore.saved.used) > 0 &&
+                         !ring_entry_held(ring_entries_find(c->restore.saved.used, r.header.from));
     membership_anti_entropy_on_records(c, until, whole_at, covered_at);
     if (complete != 0) {
         membership_complete_restore(c, complete);
@@ -121,13 +139,6 @@ membership_saved_whole_at(const struct membership *c, struct slice saved_ring)
     return at;
 }
 
-/* True if the entry made its node the primary of some keys. */
-static bool
-ring_entry_held(const struct ring_entry *op)
-{
-    return (cluster_entry_is_serving(op) || membership_entry_is_disputed(op)) && op->weight > 0;
-}
-
 /* True if its last run ended after its failover, so it may have old values above level one. */
 static bool
 self_is_behind(const struct membership *c)
@@ -138,16 +149,45 @@ self_is_behind(const struct membership *c)
            ring_plan_size(ring) > 0 && !ring_entry_held(ring_entries_find(ring, c->self.id));
 }
 
+bool
+membership_restore_ended_early(const struct membership *c)
+{
+    const struct view *saved = c->restore.view;
+
+    return saved && (c->restore.has_handed_over || (c->restore.was_out && self_is_behind(c)));
+}
+
+/* A node that is down and keeps its place is awaited. One of a release before 0.5.0 announces no
+ * first run, so it is trusted while it runs. */
+bool
+membership_restore_lacks_later_writes(const struct membership *c, const struct view *v)
+{
+    const struct view *saved = c->restore.view;
+
+    for (const struct view_node *was = saved->node; was < saved->node + saved->count; was++) {
+        uint16_t at = view_find(v, was->info.id);
+        const struct view_node *n = at != VIEW_NO_NODE ? &v->node[at] : NULL;
+
+        if (was->serving && was->info.weight > 0 &&
+            (!n || n->info.first_run > was->info.nonce ||
+             (n->state >= MEMBER_DEAD && (!n->in_next || n->info.first_run == 0)))) {
+            return saved->replicas > 1; /* else no node takes the keys of an absent one */
+        }
+    }
+    return false;
+}
+
 void
 membership_has_data(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
 {
+    c->self.first_run = saved_ring.len > 0 ? 1 : c->self.nonce; /* older releases save none */
     membership_restore_read(c, until, saved_ring, now);
     if (ring_entries_find(c->restore.saved.used, c->self.id) || self_is_behind(c)) {
         c->restore.until = now + OTHERS_WAIT;
         /* announced while it joins */
         c->self.ring_digest = ring_entries_digest(c->restore.saved.used);
-        membership_swim_step(c, &(struct swim_event){ .kind = SWIM_INFO, .info = &c->self }, now);
     }
+    membership_announce(c, now);
 }
 
 /* Finds a node that makes the saved ring obsolete; returns false if there is none. Such a node
@@ -326,6 +366,18 @@ nodes_are_isolated(const struct membership *c, const struct ring_entries *entrie
     return true;
 }
 
+/* True if another ring has only ever had one node, and that may be a member without its files: the
+ * saved ring names it, or no operator has moved this node by changing its seeds. */
+static bool
+founder_has_lost_files(const struct membership *c, const struct vote_ring *r)
+{
+    uint32_t seeds = cluster_member_seeds(&c->self);
+
+    return r->rank == 1 && r->voter_count == 1 &&
+           (ring_entries_find(c->restore.saved.used, r->voter[0].id) ||
+            (seeds >= CLUSTER_SEEDS_DIGEST && seeds == c->restore.seeds));
+}
+
 void
 membership_restore_on_ring(struct membership *c, const struct vote_ring *r,
                            const struct ring_entries *entries, usec_t now)
@@ -334,7 +386,7 @@ membership_restore_on_ring(struct membership *c, const struct vote_ring *r,
 
     if (c->restore.until != 0 && ring_entries_count(c->ops) == 0 && r->generation != 0 &&
         r->cluster != saved->cluster && ring_plan_order(saved, r) > 0 &&
-        nodes_are_isolated(c, entries)) {
+        (nodes_are_isolated(c, entries) || founder_has_lost_files(c, r))) {
         former_tell(c, now);
         c->restore.until = now + membership_scale(c, MERGE_WAIT);
     }
@@ -403,6 +455,22 @@ node_is_ahead(const struct membership *c, const struct view_node *n)
            (n->state >= MEMBER_DEAD || (c->self.phase == PHASE_JOINING && !is_stuck));
 }
 
+/* True if some keys had no owner after its last run, and a possible fallback is not back yet. */
+static bool
+fallback_is_away(const struct membership *c)
+{
+    const struct view *v = c->view, *saved = c->restore.view;
+
+    for (const struct view_node *n = v->node; saved && saved->orphans && n < v->node + v->count;
+         n++) {
+        if (ring_entry_held(ring_entries_find(c->restore.saved.used, n->info.id)) && n->in_ring &&
+            node_is_ahead(c, n) && !node_is_back(c, n)) {
+            return v->replicas > 1;
+        }
+    }
+    return false;
+}
+
 /* True if the node may have files of this cluster, and may yet serve by them. */
 static bool
 node_has_files(const struct membership *c, const struct view_node *n)
@@ -434,7 +502,8 @@ membership_is_behind(const struct membership *c)
     /* With one replica, no node takes the keys of an absent one. */
     return c->restore.until != 0 && self_is_behind(c) &&
            (membership_replicas(c) > 1 || !membership_others_serve(c)) &&
-           (c->view_stale || membership_ring_strands(c, node_is_ahead, node_is_back));
+           (c->view_stale || fallback_is_away(c) ||
+            membership_ring_strands(c, node_is_ahead, node_is_back));
 }
 
 bool

@@ -110,7 +110,8 @@ node_is_in_ring(const struct membership *c, node_id id)
 }
 
 /* True if this node starts serving when no node does; the others then resync from it. Live nodes
- * in the ring come first, then the lowest id. */
+ * in the ring come first, then the lowest id. A node with files yields to none without, because
+ * that one may wait for it. */
 static bool
 self_is_first(const struct membership *c)
 {
@@ -119,9 +120,10 @@ self_is_first(const struct membership *c)
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
         bool has = node_is_in_ring(c, m.info->id);
+        bool has_less = m.info->first_run == m.info->nonce && c->self.first_run != c->self.nonce;
 
-        if (m.state < MEMBER_DEAD && m.info->weight > 0 &&
-            m.info->phase != PHASE_JOINING && (has != in_ring ? has : m.info->id < c->self.id)) {
+        if (m.state < MEMBER_DEAD && m.info->weight > 0 && m.info->phase != PHASE_JOINING &&
+            (has != in_ring ? has : m.info->id < c->self.id && !has_less)) {
             return false;
         }
     }

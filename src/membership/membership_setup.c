@@ -19,6 +19,7 @@ self_init(struct membership *c, const struct member_info *given, usec_t now)
     const struct settings_cluster *set = &c->settings->cluster;
 
     c->self = *given;
+    c->self.first_run = c->self.nonce;
     c->self.guards = settings_guards(c->settings);
     c->self.incarnation = (uint64_t)(now / INCARNATION_UNIT);
     c->self.weight = set->witness ? 0 : (uint16_t)set->weight;

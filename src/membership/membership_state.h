@@ -220,6 +220,8 @@ struct membership_majority {
 #define MEMBERSHIP_HAD_ALL     (MEMBERSHIP_OWES_REPAIR - 1) /* node.had_all_until follows */
 #define MEMBERSHIP_DELIVERED   (MEMBERSHIP_OWES_REPAIR - 2) /* node.delivered_until follows */
 #define MEMBERSHIP_HANDED_OVER (MEMBERSHIP_OWES_REPAIR - 3) /* membership_leave_has_handed_over() */
+#define MEMBERSHIP_FIRST_RUN   (MEMBERSHIP_OWES_REPAIR - 4) /* ~member_info.first_run follows */
+#define MEMBERSHIP_SEEDS       (MEMBERSHIP_OWES_REPAIR - 5) /* ~cluster_member_seeds() follows */
 
 /* See membership_former_keys.c. */
 struct membership_former_keys {
@@ -232,6 +234,8 @@ struct membership_restore {
     bool                    has_records;  /* of its last run */
     struct membership_rings saved;        /* by that run */
     struct view            *view;         /* of that ring: view->saved */
+    uint32_t                seeds;        /* cluster_member_seeds() at its end */
+    bool                    was_out;      /* it served no keys at its end */
     bool                    has_handed_over; /* membership_leave_has_handed_over() at its end */
     bool                    owes_repair;  /* that run ended while other nodes were behind */
     bool                    has_served;   /* in its present cluster, and in this run */
@@ -394,7 +398,7 @@ struct membership {
     uint64_t              opened_by;
     bool                  keys_new;  /* the driver has not seen the key ring yet */
     bool                  keys_told; /* the others know whether this node has saved it */
-    bool     tell_ready;     /* self.ready has to be announced */
+    bool     tell_ready;     /* self.ready or self.first_run has to be announced */
     /* Views. */
     struct view *view;             /* the latest; owned by the driver once view_given */
     uint64_t     view_ring_digest; /* digest of the shared ring entries that it was built from */

@@ -88,7 +88,8 @@ put_info(char *p, const struct member_info *i)
     p = asks ? put(config_codec_write_values(p, &i->asks), flags, 1) : p;
     if (asks && (i->rights | i->operators | i->guards) != 0) {
         p = put(put(p, i->asks.of[CLUSTER_SET_POOLS], 4), i->rights, 4);
-        return put(put(p, i->guards, 1), i->operators, 4);
+        p = put(put(p, i->guards, 1), i->operators, 4);
+        return i->first_run != 0 ? put(p, i->first_run, 8) : p;
     }
     return asks ? config_codec_write_digest(p, &i->asks) : p;
 }
@@ -127,6 +128,7 @@ get_info(struct input *in, struct member_info *ret)
         ret->rights = in->rest.len >= 4 ? (uint32_t)get(in, 4) : 0;
         ret->guards = in->rest.len > 0 ? (uint8_t)get(in, 1) : 0;
         ret->operators = in->rest.len >= 4 ? (uint32_t)get(in, 4) : 0;
+        ret->first_run = in->rest.len >= 8 ? get(in, 8) : 0;
     }
     in->bad |= ret->id == 0 || ret->phase > PHASE_LEFT || ret->version_min > ret->version_max;
 }

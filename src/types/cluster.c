@@ -94,7 +94,8 @@ static size_t
 info_size(const struct member_info *i)
 {
     size_t pools = i->asks.of[CLUSTER_SET_POOLS] != 0 ? 4 : 0;
-    size_t rest = (i->rights | i->operators | i->guards) != 0 ? 4 + 4 + 1 + 4 : pools;
+    size_t run = i->first_run != 0 ? 8 : 0;
+    size_t rest = (i->rights | i->operators | i->guards) != 0 ? 4 + 4 + 1 + 4 + run : pools;
     size_t asks = cluster_config_is_known(&i->asks) ? CLUSTER_CONFIG_BYTES + 1 + rest : 0;
     size_t optional =
         strlen(i->name) + strlen(i->release) + (i->voter_run != 0 || asks > 0 ? 8 + asks : 0);

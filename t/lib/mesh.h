@@ -41,6 +41,7 @@ struct mesh {
     bool              is_foreign[MESH_MAX];     /* they are those of another cluster */
     const struct view *saved[MESH_MAX];         /* the ring of its last run */
     bool              has_handed_over;          /* in that ring */
+    bool              lacks_later_writes;       /* a node of that ring has lost its files */
     enum view_lag     lag;
     usec_t            former_since;             /* if set, the nodes have served all keys */
     bool              is_behind[MESH_MAX], has_served[MESH_MAX];

@@ -4,15 +4,18 @@
 Arguments name the scenarios to run.
 """
 
+import contextlib
 import os
 import shutil
 import sys
 import tempfile
+from collections.abc import Iterator
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
+from cluster import free_ports  # noqa: E402
 from machines import Machines, read, records, run, store, write  # noqa: E402
 
 POOLS = "sessions prefix=sess level=all reserve=50%\n"
@@ -75,55 +78,120 @@ def early_node_waits_for_the_later_replica() -> None:
         c.expect(values | ended | records(b"new"), "only the ended sessions are gone")
 
 
-def stop_and_lose_the_last_disk(c: Machines) -> tuple:
-    """Returns the keys that end after the first stop, and those that stay."""
+def stop_and_lose_the_last_disk(c: Machines) -> dict:
+    """Returns the keys that end after the first stop."""
     c.synced()
     ended = {**records(b"sess", 300, None), **records(b"lock", 300, None)}
-    kept = records(b"sesskept", 300)
-    c.all_store([0], dict.fromkeys(ended, b"first") | kept)
+    c.all_store([0], dict.fromkeys(ended, b"first"))
     c.leave(0)
     c.all_store([2], ended)
     c.leave(1)
     c.leave(2)
     shutil.rmtree(os.path.join(c.folder, "data-2"))
-    return ended, kept
+    return ended
 
 
 def last_node_loses_its_disk() -> None:
     """The second node drains, so the third had the only notes of the deletions."""
     with Machines(3, disks=True, replicas=3, write_levels="sess=all,lock=quorum") as c:
-        ended, _ = stop_and_lose_the_last_disk(c)
+        ended = stop_and_lose_the_last_disk(c)
         for index in range(3):
             c.restart(index)
         c.synced()
         c.expect(ended, "no ended session or lock is back")
 
 
-def last_node_is_forgotten() -> None:
-    """The other two keep their places, because the cluster is full."""
+@contextlib.contextmanager
+def full_cluster(count: int, **settings: object) -> Iterator[Machines]:
+    """Stopped nodes keep their places in it."""
     with tempfile.NamedTemporaryFile("w") as pools:
         pools.write("sessions prefix=sess level=all reserve=20%\nlocks prefix=lock level=all\n")
         pools.flush()
-        with Machines(3, disks=True, memory_limit="8m", pools_file=pools.name) as c:
+        with Machines(count, disks=True, memory_limit="8m", pools_file=pools.name, **settings) as c:
             c.synced()
-            store(c.node(0), records(b"page", 9000, VALUE))
-            owners = c.owners(list(records(b"sesskept", 300)))
-            ended, kept = stop_and_lose_the_last_disk(c)
-            early = c.restart(0)
-            c.until(lambda: "stopped later" in early.ctl("status")[1], "node 0 waits", 90)
-            tap.ok("set join" not in early.ctl("status")[1], "status does not blame the seeds")
-            c.restart(1)
-            c.until(lambda: c.node(1).logs("ran on after this one"), "node 1 waits", 90)
-            name = "127.0.0.1:%d" % c.client_ports[2]
-            c.until(lambda: c.node(1).ctl("forget", name)[0] == 0, "node 2 is forgotten")
-            c.synced()
-            c.expect(ended, "no ended session or lock is back")
-            left = [key for key, value in read(c.node(0), kept).items() if value]
-            tap.ok(left and all(owners[key] != 2 for key in left),
-                   "the sessions that node 2 did not store are left", len(left))
+            store(c.node(0), records(b"page", 3000 * count, VALUE))
+            yield c
+
+
+def last_node_is_forgotten() -> None:
+    """Node 1 has served to its end, so no other node has had later writes of its keys."""
+    with full_cluster(3, fsync="always") as c:
+        c.synced()
+        ended = {**records(b"sess", 300, None), **records(b"lock", 300, None)}
+        kept = records(b"sesskept", 300)
+        owners = c.owners(list(kept))
+        c.all_store([0], dict.fromkeys(ended, b"first") | kept)
+        c.leave(0)
+        c.all_store([2], ended)
+        c.power_off()
+        early = c.restart(0)
+        c.until(lambda: "stopped later" in early.ctl("status")[1], "node 0 waits", 90)
+        tap.ok("set join" not in early.ctl("status")[1], "status does not blame the seeds")
+        c.restart(1)
+        name = "127.0.0.1:%d" % c.client_ports[2]
+        c.until(lambda: c.node(1).ctl("forget", name)[0] == 0, "node 2 is forgotten", 90)
+        c.synced()
+        c.expect(ended, "no ended session or lock is back")
+        c.expect({key: kept[key] for key in kept if owners[key] == 1},
+                 "the sessions of node 1 are left")
+
+
+def stop_all_and_write_between(c: Machines) -> tuple:
+    """Returns the sessions that end or change when only the last node runs, and all others."""
+    c.synced()
+    changed = records(b"sess", 300, None) | records(b"sessnew", 300, b"second")
+    kept = records(b"sesskept", 300)
+    c.all_store([0], dict.fromkeys(changed, b"first") | kept)
+    *early, last = range(len(c.nodes))
+    for index in early:
+        c.leave(index)
+    c.all_store([last], changed)
+    c.leave(last)
+    return changed, kept
+
+
+def fallback_loses_its_disk() -> None:
+    """Node 2 has also served the keys of the other two."""
+    with full_cluster(3) as c:
+        changed, _ = stop_all_and_write_between(c)
+        shutil.rmtree(os.path.join(c.folder, "data-2"))
+        for index in range(3):
+            c.restart(index)
+        c.synced()
+        c.expect(dict.fromkeys(changed), "no old or ended session is back")
+
+
+def fallback_is_forgotten() -> None:
+    with full_cluster(3) as c:
+        changed, _ = stop_all_and_write_between(c)
+        c.restart(0)
+        c.restart(1)
+        c.until(lambda: c.node(1).logs("ran on after this one"), "node 1 waits", 90)
+        name = "127.0.0.1:%d" % c.client_ports[2]
+        c.until(lambda: c.node(1).ctl("forget", name)[0] == 0, "node 2 is forgotten")
+        c.synced()
+        c.expect(dict.fromkeys(changed), "no old or ended session is back")
+
+
+def sole_seed_loses_its_disk_and_starts_first() -> None:
+    with full_cluster(3) as c:
+        changed, kept = stop_all_and_write_between(c)
+        shutil.rmtree(os.path.join(c.folder, "data-0"))
+        c.cluster_ports[0] = free_ports(1)[0]  # as a new machine, it has no trace of connections
+        c.settings["join"] = "127.0.0.1:%d" % c.cluster_ports[0]
+        seed = c.restart(0)
+        c.until(lambda: seed.ctl("sync-status")[0] == 0, "the seed is a cluster of one")
+        early = c.restart(1)
+        c.until(lambda: early.logs("ran on after this one"), "node 1 waits", 90)
+        for node in c.running():
+            tap.ok(b"first" not in read(node, changed).values(), f"no old value at {node.index}")
+        c.restart(2)
+        c.synced()
+        c.expect(changed | kept, "no session is lost, and no old one is back")
 
 
 if __name__ == "__main__":
     run([sessions_outlast_stops_in_turn, sessions_outlast_stops_beside_quorum_keys,
          sessions_outlast_stops_right_after_a_flood, early_node_waits_for_the_later_replica,
-         last_node_loses_its_disk, last_node_is_forgotten], sys.argv[1:])
+         last_node_loses_its_disk, last_node_is_forgotten, fallback_loses_its_disk,
+         fallback_is_forgotten, sole_seed_loses_its_disk_and_starts_first], sys.argv[1:])

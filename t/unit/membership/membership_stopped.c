@@ -366,6 +366,116 @@ Test(membership_stopped, node_that_stops_during_its_resync_counts_on_no_successo
     cr_expect(zero(uint, successors_count()));
 }
 
+/* -- fallbacks --------------------------------------------------------------------------------- */
+
+/* Starts nodes 3 to 1, and returns whether node 1 is to drop the records that it alone has. */
+static bool
+second_node_drops_its_records(void)
+{
+    world.node[1].copies_late = true;
+    for (int i = 3; i > 0; i--) {
+        start_with_all_seeds(i);
+    }
+    pass(20 * SEC);
+    cr_assert(eq(int, membership_phase(world.node[1].control), PHASE_SYNCING));
+    return world.node[1].view->lacks_later_writes;
+}
+
+Test(membership_stopped, early_node_drops_its_records_only_if_a_later_node_has_lost_its_files)
+{
+    static const struct {
+        int loses, rounds;
+        bool drops;
+        const char *why;
+    } rows[] = {
+        { 0, 0, false, "node 0 had stopped earlier" },
+        { 2, 0, true, "node 2 may have been the fallback" },
+        { 3, 0, true, "so may node 3" },
+        { 0, 2, false, "the later nodes keep their files through further restarts" },
+        { 3, 2, true, "the files that node 3 has written since do not count" },
+    };
+
+    for (size_t k = 0; k < sizeof rows / sizeof *rows; k++) {
+        cluster_with_disks(4, "2", "all", true);
+        stop_in_turn(0, 4, 0);
+        world.node[rows[k].loses].facts.len = world.node[rows[k].loses].votes.len = 0;
+        for (int round = 0; round < rows[k].rounds; round++) {
+            start_with_all_seeds(3);
+            start_with_all_seeds(2);
+            pass(100 * SEC);
+            stop_in_turn(2, 4, 0);
+        }
+        cr_expect(eq(int, second_node_drops_its_records(), rows[k].drops), "%s", rows[k].why);
+        teardown();
+        setup();
+    }
+}
+
+Test(membership_stopped, early_node_drops_its_records_without_a_complete_handover_too)
+{
+    cluster_with_disks(4, "2", "all", true);
+    stop(1);
+    pass(SEC);
+    world.node[1].copies_late = true;
+    start_with_all_seeds(1);
+    pass(SEC);
+    stop(1);
+    for (int i = 0; i < 4; i += 1 + (i == 0)) {
+        stop_cleanly(i, false);
+    }
+    world.node[3].facts.len = world.node[3].votes.len = 0;
+    start_with_all_seeds(0);
+    cr_expect(second_node_drops_its_records());
+    cr_expect(not(world.node[1].view->has_handed_over));
+}
+
+/* Node 4 serves only after the stop of node 1. Its loss costs the writes of the other fallbacks. */
+Test(membership_stopped, early_node_drops_its_records_if_a_later_node_has_dropped_some)
+{
+    cluster_with_disks(5, "2", "all", true);
+    stop(4);
+    world.node[4].copies_late = true;
+    start_with_all_seeds(4);
+    pass(SEC);
+    stop_in_turn(0, 2, 0);
+    world.node[4].copies_late = false;
+    pass(10 * SEC);
+    cr_assert(serving(4));
+    stop_in_turn(2, 5, 0);
+    world.node[4].facts.len = world.node[4].votes.len = 0;
+    start_with_all_seeds(4);
+    cr_expect(second_node_drops_its_records());
+}
+
+/* Node 2 shares no key with the first two, as many nodes of a large cluster do. */
+Test(membership_stopped, early_node_waits_for_every_node_that_may_have_been_a_fallback)
+{
+    for (int i = 0; i < 6; i++) {
+        set(i, "weight", i == 2 ? "1" : i < 2 ? "100" : "1000");
+    }
+    cluster_with_disks(6, "2", "all", true);
+    stop_in_turn(0, 6, 0);
+    for (int i = 5; i > 0; i -= i == 3 ? 2 : 1) {
+        start_with_all_seeds(i);
+    }
+    pass(100 * SEC);
+    cr_expect(serving(3) && membership_is_behind(world.node[1].control));
+    start_with_all_seeds(2);
+    pass(10 * SEC);
+    cr_expect(serving(1));
+}
+
+Test(membership_stopped, node_that_served_to_its_end_keeps_its_records_under_another_id)
+{
+    cluster_with_disks(2, "2", "all", true);
+    stop(0);
+    stop(1);
+    cr_assert(buf_add(&world.node[2].facts, world.node[0].facts.ptr, world.node[0].facts.len));
+    start_with_all_seeds(2);
+    pass(SEC);
+    cr_expect(not(world.node[2].view->lacks_later_writes));
+}
+
 /* -- lost files -------------------------------------------------------------------------------- */
 
 static void
@@ -398,6 +508,53 @@ Test(membership_stopped, empty_node_that_starts_first_joins_the_saved_ring_and_w
     cr_expect(eq(u64, world.node[0].view->quorum.ring.cluster, cluster_id));
 }
 
+/* Node 0 is the only seed, so it cannot tell its empty start from that of a new cluster. */
+Test(membership_stopped, empty_sole_seed_joins_the_saved_ring_and_waits_with_it)
+{
+    static const struct {
+        const char *level, *why;
+        int first;
+    } rows[] = {
+        { "all", "the seed has kept its place", 0 },
+        { "quorum", "the seed has drained", 0 },
+        { "quorum", "the node that meets it has drained", 1 },
+    };
+
+    for (size_t k = 0; k < sizeof rows / sizeof *rows; k++) {
+        cluster_with_disks(4, "2", rows[k].level, true);
+        uint64_t cluster_id = world.node[0].view->quorum.ring.cluster;
+
+        stop_cleanly(rows[k].first, false);
+        stop_cleanly(1 - rows[k].first, false);
+        stop_in_turn(2, 4, 0);
+        world.node[0].facts.len = world.node[0].votes.len = 0;
+        for (int i = 0; i < 4; i++) {
+            start(i);
+            seeds(i, 0, 1);
+            pass(i < 3 ? 40 * SEC : 10 * SEC);
+            cr_expect(eq(int, serving(0), i == 0 || i == 3), "%d: %s", i, rows[k].why);
+            cr_expect(eq(int, serving(i), i == 0 || i == 3), "%d: %s", i, rows[k].why);
+        }
+        agree(4, 4);
+        cr_expect(eq(u64, world.node[0].view->quorum.ring.cluster, cluster_id), "%s", rows[k].why);
+        teardown();
+        setup();
+    }
+}
+
+Test(membership_stopped, node_with_other_seeds_joins_a_cluster_of_one_despite_its_saved_ring)
+{
+    cluster_with_disks(3, "2", "all", true);
+    stop_in_turn(0, 3, 0);
+    start(4);
+    seeds(4, 4, 5);
+    pass(10 * SEC);
+    start(1);
+    seeds(1, 4, 5);
+    pass(10 * SEC);
+    agree(2, 2);
+}
+
 Test(membership_stopped, empty_node_and_one_other_of_five_serve_no_quorum_keys)
 {
     cluster_with_disks(5, "3", "quorum", false);
@@ -409,6 +566,19 @@ Test(membership_stopped, empty_node_and_one_other_of_five_serve_no_quorum_keys)
     pass(100 * SEC);
     cr_expect(eq(uint, places(1), 5));
     cr_expect(eq(int, quorum_status_of(world.node[1].view).keys, QUORUM_STATUS_REFUSED));
+}
+
+/* The empty node waits for those with files, and these wait for the one that stopped last. */
+Test(membership_stopped, last_node_serves_at_once_beside_an_empty_one_with_a_lower_id)
+{
+    cluster_with_disks(4, "2", "all", true);
+    stop_in_turn(0, 4, 0);
+    start_empty_and_alone(0);
+    for (int i = 1; i < 4; i++) {
+        start_with_all_seeds(i);
+        pass(8 * SEC);
+    }
+    agree(4, 4);
 }
 
 Test(membership_stopped, empty_node_that_ran_last_ends_the_wait_of_the_others)

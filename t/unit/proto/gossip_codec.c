@@ -442,16 +442,18 @@ Test(gossip_codec, guards_follow_the_digest_of_the_pools)
             info.asks.of[CLUSTER_SET_POOLS] = digest;
             info.guards = GUARD_KNOWN | GUARD_TLS;
             info.operators = 7;
+            info.first_run = UINT64_C(0x0102030405060708);
             info.features &= ~(uint64_t)CLUSTER_NAMED;
             packet_begin(&p);
             packet_tlv(&p, GOSSIP_ALIVE, body + 3,
-                       gossip_codec_write(&m, body, sizeof body) - 3 - 5 * cut);
+                       gossip_codec_write(&m, body, sizeof body) - 3 - 13 * cut);
             cr_assert(eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label),
                          GOSSIP_CODEC_OK));
             cr_assert(eq(int, gossip_codec_next(&r, &read), GOSSIP_CODEC_OK));
             cr_expect(eq(u64, read.info->asks.of[CLUSTER_SET_POOLS], digest));
             cr_expect(eq(int, read.info->guards, cut ? 0 : info.guards));
             cr_expect(eq(u32, read.info->operators, cut ? 0 : 7));
+            cr_expect(eq(u64, read.info->first_run, cut ? 0 : info.first_run));
             cr_expect(eq(int, cluster_member_is_stripped(read.info), cut == 1));
         }
     }

@@ -24,7 +24,12 @@ last_stop_outdates(const struct worker *w, struct slice key, uint64_t hash)
     uint16_t owner[CLUSTER_OWNERS_MAX];
     bool has_successor = false;
 
-    if (!v->has_handed_over || write_level_of_key(w->node->settings, key) == WRITE_LEVEL_ONE) {
+    if (!v->has_handed_over && !v->lacks_later_writes) {
+        return false;
+    }
+    enum write_level level = write_level_of_key(w->node->settings, key);
+
+    if (level == WRITE_LEVEL_ONE) {
         return false;
     }
     for (unsigned i = 0, count = ring_owners(v->saved->ring, key, hash, owner); i < count; i++) {
@@ -37,7 +42,8 @@ last_stop_outdates(const struct worker *w, struct slice key, uint64_t hash)
         }
         has_successor |= was->serving;
     }
-    return has_successor;
+    return (has_successor && v->has_handed_over) ||
+           (level == WRITE_LEVEL_ALL && v->lacks_later_writes);
 }
 
 bool

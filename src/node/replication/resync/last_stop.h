@@ -9,6 +9,10 @@
  * writes any more. A successor that has restarted or gone cannot prove that it has lost nothing.
  * So such a record counts only if its primary confirms it, and is not offered.
  *
+ * Without a successor or a complete handover, this node may have the only copy. But any node that
+ * served on may have written the key at level all, as an owner or as the fallback. So the same
+ * applies to those records once one of these nodes has lost its files, or is gone.
+ *
  * All calls: a worker's thread, with a view. Tested in t/unit/node/replication/resync/handoff.c.
  */
 #pragma once
@@ -22,7 +26,7 @@ struct worker;
 
 /* Returns the version up to which this node has had all writes of the key. */
 uint64_t last_stop_as_of(const struct worker *w, struct slice key);
-/* True if the key has had successors, and none of them has run ever since. */
+/* True if a later write of the key may be lost, and none of its successors has run ever since. */
 bool last_stop_outdates(const struct worker *w, struct slice key, uint64_t hash);
 /* True if that node was a serving owner of the key at the end of this node's last run. */
 bool last_stop_has_owner(const struct worker *w, node_id id, struct slice key, uint64_t hash);

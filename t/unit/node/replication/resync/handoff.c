@@ -656,6 +656,40 @@ Test(handoff, record_is_dropped_if_its_successor_may_have_lost_a_newer_one)
     }
 }
 
+Test(handoff, record_is_dropped_if_a_lost_fallback_may_have_had_a_newer_one)
+{
+    static const struct {
+        const char *level;
+        bool has_successor;
+        unsigned wins;
+        const char *why;
+    } row[] = {
+        { "write_level=all", false, 0, "any node may have served the key" },
+        { "write_level=all", true, 150, "a successor has run throughout" },
+        { "write_level=quorum", false, 150, "no fallback serves such a key" },
+        { "write_level=one", false, 150, "an old value is allowed" },
+    };
+
+    for (size_t n = 0; n < 2 * sizeof row / sizeof *row; n++) {
+        unsigned k = (unsigned)n / 2, returns = n % 2 ? REPLICA : PRIMARY;
+
+        begin_at(row[k].level);
+        struct view *left = view_copy(m.node[returns].worker->view, 0);
+
+        for (struct view_node *was = left->node; was < left->node + left->count; was++) {
+            was->serving = row[k].has_successor && was->info.id != mesh_id(returns);
+        }
+        m.saved[returns] = left;
+        m.lacks_later_writes = true;
+        put_unverified(returns, 150, 9);
+        cr_expect(row[k].wins != 0 || client_reads(OTHER) == 0, "%s", row[k].why);
+        pass(SEC);
+        cr_expect(settled_on(row[k].wins), "from node %u: %s", returns, row[k].why);
+        begin_at("write_level=one");
+        view_free(left);
+    }
+}
+
 Test(handoff, removals_from_before_a_proof_cast_no_doubt)
 {
     static const struct {
