@@ -268,18 +268,17 @@ membership_anti_entropy_was_away(const struct membership *c)
 }
 
 bool
-membership_anti_entropy_has_to_judge(const struct membership *c)
+membership_anti_entropy_has_judged(const struct membership *c)
 {
-    return !c->anti_entropy->has_judged && membership_restore_ended_early(c);
+    return c->anti_entropy->has_judged;
 }
 
 bool
 membership_anti_entropy_may_serve_first(const struct membership *c)
 {
-    const struct membership_anti_entropy *s = c->anti_entropy;
+    bool is_marked = !c->anti_entropy->ring_missed && !view_has_past(c->view);
 
-    return !membership_anti_entropy_has_to_judge(c) ||
-           (c->self.phase != PHASE_JOINING && !s->ring_missed && !view_has_past(c->view));
+    return !membership_first_run_has_to_judge(c) || (c->self.phase != PHASE_JOINING && is_marked);
 }
 
 bool
@@ -591,12 +590,6 @@ membership_anti_entropy_instruct(struct membership *c, struct view *v)
     v->grown_at = s->grown_at;
     v->saved = c->restore.view;
     v->has_handed_over = v->saved && c->restore.has_handed_over && !s->has_judged;
-    v->lacks_later_writes =
-        membership_anti_entropy_has_to_judge(c) && membership_restore_lacks_later_writes(c, v);
-    if (v->lacks_later_writes && c->self.phase != PHASE_JOINING) { /* it drops its own writes too */
-        c->tell_ready |= c->self.first_run != c->self.nonce;
-        c->self.first_run = c->self.nonce;
-    }
     v->was_away = s->was_away;
     v->has_missed = s->was_away || s->had_gap;
     v->keeps_deletions = s->keeps_deletions;

@@ -118,6 +118,13 @@ void membership_disk_discard(struct membership *c, usec_t now);
 /* Encodes the votes if they have to be saved. Call after membership_votes_step(). */
 void membership_disk_step(struct membership *c, usec_t now);
 
+/* -- membership_first_run.c -------------------------------------------------------------------- */
+
+/* True if other nodes served after its last run, and no round has judged its records since. */
+bool membership_first_run_has_to_judge(const struct membership *c);
+/* Sets v->lacks_later_writes. */
+void membership_first_run_instruct(struct membership *c, struct view *v);
+
 /* -- membership_former_keys.c ------------------------------------------------------------------ */
 
 /* Takes a GOSSIP_DIGEST of the saved ring. Returns false if it is of another kind. */
@@ -380,8 +387,8 @@ bool membership_anti_entropy_is_comparing(const struct membership *c);
 void membership_anti_entropy_on_levels(struct membership *c);
 /* True from a join or resync until this node serves, and has verified its earlier records. */
 bool membership_anti_entropy_was_away(const struct membership *c);
-/* True if other nodes served after its last run, and no round has judged its records since. */
-bool membership_anti_entropy_has_to_judge(const struct membership *c);
+/* True once a round has verified or dropped the records of its last run. */
+bool membership_anti_entropy_has_judged(const struct membership *c);
 /* True if it may serve although no round has verified or dropped the records of its last run. If it
  * has to judge them, the ownership walk has to hide them first. */
 bool membership_anti_entropy_may_serve_first(const struct membership *c);
@@ -531,10 +538,6 @@ enum restore_result {
 enum restore_result membership_restore_look(struct membership *c, usec_t now);
 /* Returns membership_is_behind(), and reports the first wait for that reason. */
 bool membership_restore_holds_back(struct membership *c, usec_t now);
-/* True if its last run ended after its handover or failover. */
-bool membership_restore_ended_early(const struct membership *c);
-/* True if a node that served at the end of that run cannot bring its later writes any more. */
-bool membership_restore_lacks_later_writes(const struct membership *c, const struct view *v);
 void membership_restore_on_serving(struct membership *c);
 /* This node goes over to another cluster. */
 void membership_restore_on_merge(struct membership *c);

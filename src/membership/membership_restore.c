@@ -149,34 +149,6 @@ self_is_behind(const struct membership *c)
            ring_plan_size(ring) > 0 && !ring_entry_held(ring_entries_find(ring, c->self.id));
 }
 
-bool
-membership_restore_ended_early(const struct membership *c)
-{
-    const struct view *saved = c->restore.view;
-
-    return saved && (c->restore.has_handed_over || (c->restore.was_out && self_is_behind(c)));
-}
-
-/* A node that is down and keeps its place is awaited. One of a release before 0.5.0 announces no
- * first run, so it is trusted while it runs. */
-bool
-membership_restore_lacks_later_writes(const struct membership *c, const struct view *v)
-{
-    const struct view *saved = c->restore.view;
-
-    for (const struct view_node *was = saved->node; was < saved->node + saved->count; was++) {
-        uint16_t at = view_find(v, was->info.id);
-        const struct view_node *n = at != VIEW_NO_NODE ? &v->node[at] : NULL;
-
-        if (was->serving && was->info.weight > 0 &&
-            (!n || n->info.first_run > was->info.nonce ||
-             (n->state >= MEMBER_DEAD && (!n->in_next || n->info.first_run == 0)))) {
-            return saved->replicas > 1; /* else no node takes the keys of an absent one */
-        }
-    }
-    return false;
-}
-
 void
 membership_has_data(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
 {

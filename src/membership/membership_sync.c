@@ -207,7 +207,7 @@ bool
 membership_keeps_saved_ring(const struct membership *c)
 {
     return c->self.phase == PHASE_JOINING || c->stop.is_early ||
-           (membership_anti_entropy_has_to_judge(c) && !view_is_serving(c->view) &&
+           (membership_first_run_has_to_judge(c) && !view_is_serving(c->view) &&
             c->settings->disk.data_dir[0] != '\0');
 }
 
@@ -230,13 +230,14 @@ membership_write_ring(struct membership *c, struct buf *out)
     struct gossip_message degraded;
     struct gossip_message complete = { .kind = GOSSIP_DIGEST,
                                        .ring_digest = membership_complete_saved(c) };
+    uint64_t seeds = cluster_member_seeds(&c->self);
     bool has_disk = c->settings->disk.data_dir[0] != '\0';
     struct ring_entries *ops = membership_majority_entries(c, c->swim_now);
     bool ok = ops && state_open(c, c->self.nonce, out) && state_add_ring(c, ops, out) &&
               mark_add(view_owes_repair(c->view), MEMBERSHIP_OWES_REPAIR, 0, out) &&
               mark_add(membership_leave_has_handed_over(c), MEMBERSHIP_HANDED_OVER, 0, out) &&
               mark_add(has_disk, MEMBERSHIP_FIRST_RUN, ~c->self.first_run, out) &&
-              mark_add(has_disk, MEMBERSHIP_SEEDS, ~(uint64_t)cluster_member_seeds(&c->self), out) &&
+              mark_add(has_disk, MEMBERSHIP_SEEDS, ~seeds, out) &&
               (!membership_anti_entropy_message(c, &degraded) ||
                gossip_codec_append(&degraded, out)) &&
               ((complete.ring_digest == 0 && c->complete.came_from == 0) ||

@@ -108,6 +108,7 @@ view_instruct(struct membership *c, struct view *v)
     v->will_return = membership_takeover_will_return(c);
     v->drains = c->stop.stage == STOP_DRAINING;
     v->keeps_keys = !v->drains && membership_stopped_stays(c, c->self.id, false);
+    membership_first_run_instruct(c, v);
     membership_anti_entropy_instruct(c, v);
 }
 

@@ -1,0 +1,49 @@
+/*
+ * membership_first_run.c - finds out whether writes from after this node's last run are lost.
+ *
+ * Any node that served on may have written a key, as an owner or as the fallback. Each announces
+ * since which run its data directory has all its writes. The saved ring names the run that served
+ * then. node/replication/resync/last_stop.h judges the records by the result.
+ *
+ * Tested in t/unit/membership/membership_stopped.c.
+ */
+#include "membership/membership_impl.h"
+#include "settings/write_level.h"
+
+bool
+membership_first_run_has_to_judge(const struct membership *c)
+{
+    const struct membership_restore *r = &c->restore;
+    bool is_behind = r->was_out && c->self.weight > 0 && write_level_may_exceed_one(c->settings);
+
+    return r->view && (r->has_handed_over || is_behind) && !membership_anti_entropy_has_judged(c);
+}
+
+/* A node that is down and keeps its place is awaited. One of a release before 0.5.0 announces no
+ * first run, so it is trusted while it runs. */
+static bool
+later_writes_are_lost(const struct view *v, const struct view *saved)
+{
+    for (const struct view_node *was = saved->node; was < saved->node + saved->count; was++) {
+        uint16_t at = view_find(v, was->info.id);
+        const struct view_node *n = at != VIEW_NO_NODE ? &v->node[at] : NULL;
+
+        if (was->serving && was->info.weight > 0 &&
+            (!n || n->info.first_run > was->info.nonce ||
+             (n->state >= MEMBER_DEAD && (!n->in_next || n->info.first_run == 0)))) {
+            return saved->replicas > 1; /* else no node takes the keys of an absent one */
+        }
+    }
+    return false;
+}
+
+void
+membership_first_run_instruct(struct membership *c, struct view *v)
+{
+    v->lacks_later_writes =
+        membership_first_run_has_to_judge(c) && later_writes_are_lost(v, c->restore.view);
+    if (v->lacks_later_writes && c->self.phase != PHASE_JOINING) { /* it drops its own writes too */
+        c->tell_ready |= c->self.first_run != c->self.nonce;
+        c->self.first_run = c->self.nonce;
+    }
+}
