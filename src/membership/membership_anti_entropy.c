@@ -268,12 +268,17 @@ membership_anti_entropy_was_away(const struct membership *c)
 }
 
 bool
+membership_anti_entropy_has_judged(const struct membership *c)
+{
+    return c->anti_entropy->has_judged;
+}
+
+bool
 membership_anti_entropy_may_serve_first(const struct membership *c)
 {
-    const struct membership_anti_entropy *s = c->anti_entropy;
+    bool is_marked = !c->anti_entropy->ring_missed && !view_has_past(c->view);
 
-    return !c->restore.has_handed_over || s->has_judged ||
-           (c->self.phase != PHASE_JOINING && !s->ring_missed && !view_has_past(c->view));
+    return !membership_first_run_has_to_judge(c) || (c->self.phase != PHASE_JOINING && is_marked);
 }
 
 bool

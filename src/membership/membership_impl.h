@@ -118,6 +118,13 @@ void membership_disk_discard(struct membership *c, usec_t now);
 /* Encodes the votes if they have to be saved. Call after membership_votes_step(). */
 void membership_disk_step(struct membership *c, usec_t now);
 
+/* -- membership_first_run.c -------------------------------------------------------------------- */
+
+/* True if other nodes served after its last run, and no round has judged its records since. */
+bool membership_first_run_has_to_judge(const struct membership *c);
+/* Sets v->lacks_later_writes. */
+void membership_first_run_instruct(struct membership *c, struct view *v);
+
 /* -- membership_former_keys.c ------------------------------------------------------------------ */
 
 /* Takes a GOSSIP_DIGEST of the saved ring. Returns false if it is of another kind. */
@@ -380,8 +387,10 @@ bool membership_anti_entropy_is_comparing(const struct membership *c);
 void membership_anti_entropy_on_levels(struct membership *c);
 /* True from a join or resync until this node serves, and has verified its earlier records. */
 bool membership_anti_entropy_was_away(const struct membership *c);
-/* True if it may serve although no round has verified or dropped the records of its last run. After
- * a handover, the ownership walk has to hide them first. */
+/* True once a round has verified or dropped the records of its last run. */
+bool membership_anti_entropy_has_judged(const struct membership *c);
+/* True if it may serve although no round has verified or dropped the records of its last run. If it
+ * has to judge them, the ownership walk has to hide them first. */
 bool membership_anti_entropy_may_serve_first(const struct membership *c);
 /* True if the store has unverified records. */
 bool membership_anti_entropy_has_unverified(const struct membership *c);

@@ -43,6 +43,7 @@ enum member_capability {
     CAN_PRIORITY = 5, /* takes RESYNC with PEER_PRIORITY and PEER_REST */
     CAN_STREAMS = 5,  /* takes COMMANDS with PEER_STREAM */
     CAN_DIGESTS = 5,  /* takes strict words, runs and digests (types/removal_note.h) */
+    CAN_RETIRE = 5,   /* chooses no voter that has stopped without saving its votes */
 };
 
 /* The bits of features that each level has added. The releases test them one by one. */
