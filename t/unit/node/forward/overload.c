@@ -37,8 +37,8 @@ begin(const char *replicas)
         mesh_client(&mesh, 0, &crowd[i]);
     }
     mesh_pump(&mesh);
-    for (unsigned i = 0; i < 4; i++) { /* until the ring is no longer new */
-        mesh_wait(&mesh, USEC_PER_SEC / 2);
+    for (unsigned i = 0; i < 8; i++) { /* until the ring is no longer new */
+        mesh_wait(&mesh, USEC_PER_SEC / 4);
     }
 }
 
