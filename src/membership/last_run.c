@@ -19,6 +19,9 @@ last_run_resume(struct membership *c, const struct last_run_files *files, usec_t
     if ((has_disk || file->ring.len > 0) && (files->disk.is_damaged || file->is_damaged)) {
         membership_data_is_damaged(c);
     }
+    if (has_disk && files->disk.is_damaged) { /* a flash file adds no key to the data directory */
+        membership_log_is_damaged(c, now);
+    }
     if (files->saves_votes) {
         membership_has_disk(c, files->votes, now);
     }

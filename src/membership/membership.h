@@ -152,6 +152,8 @@ bool membership_discards(const struct membership *c);
 void membership_has_discarded(struct membership *c);
 /* After a report of records: some are missing, so lacking a key does not prove its removal. */
 void membership_data_is_damaged(struct membership *c);
+/* Call in addition if the data directory lacks some writes. */
+void membership_log_is_damaged(struct membership *c, usec_t now);
 /* Returns the time of day until which all members were present in that run; INT64_MAX: until its
  * end; 0: unknown. */
 usec_t membership_saved_whole_at(const struct membership *c, struct slice saved_ring);

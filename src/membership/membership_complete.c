@@ -34,10 +34,6 @@ membership_data_is_damaged(struct membership *c)
 {
     complete_forget(c, c->complete.came_from);
     c->stand_in.last_ring = 0;
-    if (c->self.first_run != c->self.nonce) {
-        c->self.first_run = c->self.nonce;
-        membership_announce(c, c->swim_now);
-    }
     if (c->node) {
         c->node->delivered_until = 0;
     }

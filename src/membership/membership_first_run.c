@@ -19,7 +19,14 @@ membership_first_run_has_to_judge(const struct membership *c)
     return r->view && (r->has_handed_over || is_behind) && !membership_anti_entropy_has_judged(c);
 }
 
-/* A node that is down and keeps its place is awaited. One of a release before 0.5.0 announces no
+void
+membership_log_is_damaged(struct membership *c, usec_t now)
+{
+    c->self.first_run = c->self.nonce;
+    membership_announce(c, now);
+}
+
+/* A node that is down and still in the ring is awaited. One of a release before 0.5.0 announces no
  * first run, so it is trusted while it runs. */
 static bool
 later_writes_are_lost(const struct view *v, const struct view *saved)

@@ -43,6 +43,7 @@ last_run_forget(struct membership *c, usec_t now)
     membership_rings_fini(&c->restore.saved);
     c->restore.saved = none;
     c->restore.has_records = c->restore.owes_repair = c->restore.has_handed_over = false;
+    c->restore.was_out = false;
     membership_data_is_damaged(c);
     membership_former_keys_forget(c);
     membership_anti_entropy_on_records(c, 0, now, now);

@@ -98,7 +98,8 @@ membership_restore_read(struct membership *c, usec_t until, struct slice saved_r
         } else if (m.digest == MEMBERSHIP_HANDED_OVER) {
             c->restore.has_handed_over = true;
         } else if (m.digest == MEMBERSHIP_FIRST_RUN) {
-            c->self.first_run = ~m.ring_digest;
+            /* A run in the future had a wrong clock. */
+            c->self.first_run = ~m.ring_digest <= c->self.nonce ? ~m.ring_digest : 1;
         } else if (m.digest == MEMBERSHIP_SEEDS) {
             c->restore.seeds = (uint32_t)~m.ring_digest;
         } else if (m.digest == MEMBERSHIP_OWES_REPAIR) {
@@ -435,8 +436,10 @@ fallback_is_away(const struct membership *c)
 
     for (const struct view_node *n = v->node; saved && saved->orphans && n < v->node + v->count;
          n++) {
-        if (ring_entry_held(ring_entries_find(c->restore.saved.used, n->info.id)) && n->in_ring &&
-            node_is_ahead(c, n) && !node_is_back(c, n)) {
+        bool has_crashed = n->place == RING_REPLACED && n->state >= MEMBER_DEAD;
+
+        if (ring_entry_held(ring_entries_find(c->restore.saved.used, n->info.id)) &&
+            (has_crashed || (n->in_ring && node_is_ahead(c, n) && !node_is_back(c, n)))) {
             return v->replicas > 1;
         }
     }

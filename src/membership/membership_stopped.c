@@ -88,8 +88,14 @@ membership_stopped_stays(const struct membership *c, node_id id, bool has_orphan
         return false;
     }
     /* Its keys would get owners that lack them, or that have stopped earlier with older values. */
-    return (has_orphans && write_level_may_exceed_one(c->settings)) ||
-           (series_goes_on(c) && !others_have_room(c));
+    if (has_orphans && write_level_may_exceed_one(c->settings)) {
+        return true;
+    }
+    /* Earlier nodes could not tell a fallback that has drained from one that has lost its files. */
+    bool is_fallback =
+        id == c->self.id && c->view->orphans && write_level_may_exceed_one(c->settings);
+
+    return series_goes_on(c) && (is_fallback || !others_have_room(c));
 }
 
 uint64_t

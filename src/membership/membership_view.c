@@ -24,7 +24,7 @@ membership_view_cares(const struct membership *c, const struct member_info *m)
            old->keys != m->keys || old->voter_run != m->voter_run || old->search != m->search ||
            cluster_config_diff(&old->asks, &m->asks) != 0 || old->unsaved != m->unsaved ||
            old->rights != m->rights || old->operators != m->operators ||
-           old->guards != m->guards ||
+           old->guards != m->guards || old->first_run != m->first_run ||
            (c->view->is_reshaping && old->ready != m->ready) ||
            strcmp(old->host, m->host) != 0 || strcmp(old->zone, m->zone) != 0 ||
            strcmp(old->name, m->name) != 0 || strcmp(old->release, m->release) != 0;

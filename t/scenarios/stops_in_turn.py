@@ -132,8 +132,9 @@ def last_node_is_forgotten() -> None:
         c.until(lambda: c.node(1).ctl("forget", name)[0] == 0, "node 2 is forgotten", 90)
         c.synced()
         c.expect(ended, "no ended session or lock is back")
-        c.expect({key: kept[key] for key in kept if owners[key] == 1},
-                 "the sessions of node 1 are left")
+        left = {key: kept[key] for key in kept if owners[key] == 1}
+        assert left
+        c.expect(left, "the sessions of node 1 are left")
 
 
 def stop_all_and_write_between(c: Machines) -> tuple:

@@ -465,6 +465,56 @@ Test(membership_stopped, early_node_waits_for_every_node_that_may_have_been_a_fa
     cr_expect(serving(1));
 }
 
+Test(membership_stopped, early_node_drops_its_records_for_a_damaged_log_but_not_for_a_flash_file)
+{
+    for (int is_log = 0; is_log < 2; is_log++) {
+        cluster_with_disks(4, "2", "all", true);
+        stop_in_turn(0, 4, 0);
+        world.node[1].copies_late = true;
+        start_with_all_seeds(3);
+        membership_data_is_damaged(world.node[3].control);
+        if (is_log) {
+            membership_log_is_damaged(world.node[3].control, world.now);
+        }
+        start_with_all_seeds(2);
+        start_with_all_seeds(1);
+        pass(20 * SEC);
+        cr_expect(eq(int, world.node[1].view->lacks_later_writes, is_log));
+        teardown();
+        setup();
+    }
+}
+
+Test(membership_stopped, fallback_that_finds_room_keeps_its_place_like_the_nodes_before_it)
+{
+    cluster_with_disks(5, "2", "all", false);
+    world.node[0].was_full = world.node[1].was_full = true;
+    pass(10 * SEC);
+    stop_in_turn(0, 2, 0);
+    pass(SEC);
+    cr_assert(eq(uint, places(4), 5));
+    stop_in_turn(2, 3, SEC);
+    cr_expect(eq(uint, places(4), 5));
+}
+
+Test(membership_stopped, early_node_waits_for_a_fallback_that_has_crashed_until_it_is_forgotten)
+{
+    for (int forgets = 0; forgets < 2; forgets++) {
+        cluster_with_disks(6, "2", "all", true);
+        stop_in_turn(0, 2, 0);
+        stop(2);
+        pass(3 * SEC);
+        start_with_all_seeds(1);
+        pass(2 * SEC);
+        cr_assert(membership_is_behind(world.node[1].control));
+        forgets ? forget(1, 2) : start_with_all_seeds(2);
+        pass(10 * SEC);
+        cr_expect(serving(1));
+        teardown();
+        setup();
+    }
+}
+
 Test(membership_stopped, node_that_served_to_its_end_keeps_its_records_under_another_id)
 {
     cluster_with_disks(2, "2", "all", true);
