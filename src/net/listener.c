@@ -17,6 +17,8 @@
 #define SHORT_BACKLOG        8
 #define SHORT_SECONDS        10
 #define LATE_MS              50u
+/* Bytes that TCP sends without waiting (RFC 6928).  A client that closes at once may rely on it. */
+#define FIRST_FLIGHT (16 << 10)
 
 static void
 listener_on_event(struct ev_loop *ev, struct ev_io *w, int events)
@@ -130,6 +132,7 @@ listener_limit_input(struct listener *l, int bytes, int fd, int fd_bytes)
     if (l->local.ss_family == AF_UNIX) {
         return false;
     }
+    bytes = bytes > 0 && bytes < FIRST_FLIGHT ? FIRST_FLIGHT : bytes;
     if (bytes != l->input_max) {
         listener_set_input(l, bytes);
     }
