@@ -306,7 +306,7 @@ client_limit_input(struct client_conn *c, const struct node *n, struct listener 
     int own = least > 0 ? overload_log_input_max(n, &c->row->peer.addr, now) : 0;
 
     c->has_small_input = listener_limit_input(l, least, c->channel.fd, own);
-    /* A client that only writes leaves them unread. Its close then discards what is unsent. */
+    /* A client that only writes never reads session tickets, so its close discards unsent data. */
     if (least > 0 && c->channel.tls != NULL) {
         tls_omit_tickets(c->channel.tls);
     }

@@ -9,9 +9,8 @@
 
 #define AHEAD_MAX     1024u /* frames and commands that one call looks at */
 #define REFUSAL_SLOTS 64u
-#define REFUSAL_LASTS                                                                              \
-    (60 * USEC_PER_SEC) /* longer than a sender waits; then numbers may repeat                     \
-                         */
+/* Longer than a sender waits.  After that, the number of a stream may repeat. */
+#define REFUSAL_LASTS (60 * USEC_PER_SEC)
 
 struct refusal {
     usec_t until;

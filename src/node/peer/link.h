@@ -92,7 +92,7 @@ struct request {
             node_id         awaited;     /* the node that has delayed earlier attempts, or 0 */
             usec_t          resent;      /* with awaited: when this attempt began */
             struct request *joiners;     /* COALESCED requests that share one of its replies */
-            node_id         refuser;     /* the node that has sent that NOT_OWNER, or 0 */
+            node_id         refuser;     /* the node that has just refused it, or 0 */
             uint32_t        origin;      /* its stream: retry_order.h */
             uint8_t         renewals;    /* of its deadline */
             uint8_t         turned_away; /* NOT_OWNER replies so far */
@@ -159,7 +159,7 @@ struct link {
     bool                   is_bad;     /* must close: ping timeout, new address, peer restart, or
                                           no memory for a large value */
     bool                   stood;      /* has been connected before */
-    bool                   is_refused; /* link_refused() was called since then */
+    bool                   is_refused; /* its last connect was refused */
     bool                   is_dirty;   /* queued for peers_next_dirty() */
     bool                   news_good, news_bad, news_refused; /* for peers_next_evidence() */
     bool                   news_differs;        /* the peer has a different ring */
