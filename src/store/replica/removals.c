@@ -1,5 +1,6 @@
 #include "store/replica/removals.h"
 #include "base/spin.h"
+#include "store/store_impl.h"
 #include "store/store_raise.h"
 
 #include <assert.h>
@@ -311,6 +312,15 @@ entry_lowest(const struct removals_bucket *b)
     return lowest;
 }
 
+/* Returns a version that is not below the time of the key's last touch. */
+static uint64_t
+touch_version(const struct removal_note *key, uint64_t now)
+{
+    usec_t latest = touch_latest(key->version, key->touches);
+
+    return latest < store_time_of(now) ? store_version_of_time(latest) : now;
+}
+
 static void
 entries_add(struct removals *r, struct removals_bucket *b, const struct removal_note *key,
             uint64_t now)
@@ -339,7 +349,7 @@ entries_add(struct removals *r, struct removals_bucket *b, const struct removal_
     }
     word = word_of_key(out.hash);
     word.is_learned = out.is_learned;
-    word.version = out.touches > 0 ? higher(out.version, now) : out.version;
+    word.version = out.touches > 0 ? higher(out.version, touch_version(&out, now)) : out.version;
     word.digest = out.digest;
     filters_add(r, b, out.is_learned ? SET_LEARNED : SET_OWN, &word);
     filters_add(r, b, SET_STRICT, &word);

@@ -63,8 +63,7 @@ void removals_fini(struct removals *r);
 
 /* Forgets all removals. */
 void removals_clear(struct removals *r);
-/* Takes a note; ignores one that is malformed.  now is the current version: a touch has no time
- * of its own, so it counts as that recent. */
+/* Takes a note; ignores one that is malformed.  now is the current version. */
 void removals_add(struct removals *r, const struct removal_note *note, uint64_t now);
 struct removals_match removals_find(struct removals *r, struct slice key, uint64_t hash);
 /* Returns a version that is not below any removal of a key in that part. */

@@ -322,6 +322,25 @@ Test(removals, touch_that_made_a_key_expire_outdates_the_untouched_record)
     engine_fini(&e);
 }
 
+Test(removals, old_touch_casts_doubt_only_on_absences_that_began_before_it)
+{
+    struct engine e;
+
+    begin(&e, 32);
+    uint64_t written = now(&e);
+    struct store_record r = { .key = SLICE("k"), .version = written, .touches = 10 };
+
+    engine_pass(&e, 50);
+    cr_assert(store_do_without(e.ctx, &r));
+    remove_many(&e, "later", 20000, written + 1); /* they move its note into a filter */
+    r.touches = 0;
+    r.as_of = written + 10 * SECOND;
+    cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_PURGED);
+    r.as_of = written + 20 * SECOND;
+    cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_MISSING);
+    engine_fini(&e);
+}
+
 Test(removals, record_that_arrives_expired_by_a_touch_outdates_the_untouched_one)
 {
     struct engine e;
