@@ -55,7 +55,9 @@ standing_note_eviction(struct store_ctx *c, const struct slab_class *k, uint32_t
     if (atomic_load_explicit(&s->full_until, memory_order_relaxed) != until) {
         atomic_store_explicit(&s->full_until, until, memory_order_relaxed);
     }
-    if (atomic_load_explicit(&s->victim_worth, memory_order_relaxed) != price) {
+    /* A survey that has found nothing to evict tells nothing about this victim. */
+    if (price < EVICT_RANK_RESERVED_WORTH &&
+        atomic_load_explicit(&s->victim_worth, memory_order_relaxed) != price) {
         atomic_store_explicit(&s->victim_worth, price, memory_order_relaxed);
     }
 }

@@ -6,6 +6,7 @@
 #include "store/store_impl.h"
 #include "store/store_replication.h"
 #include <criterion/new/assert.h>
+#include <math.h>
 
 #define LIMIT (4u << 20)
 #define FITS  3600u /* about so many items */
@@ -294,4 +295,16 @@ Test(standing, moved_records_replace_spare_copies_whatever_the_last_victim_was)
     atomic_store(&e.store->victim_worth, 1); /* of a class that has only young items */
     receive("moved", FITS / 4, STORE_MOVED, 0, true);
     cr_expect(eq(uint, count_held("moved", FITS / 4), FITS / 4));
+}
+
+Test(standing, victim_of_a_class_without_further_victims_makes_the_store_decline_no_new_record)
+{
+    struct store_record r = record("moved", STORE_MOVED, 0);
+    struct slab_class *k = &e.store->slab.classes[1];
+
+    write_own("own", FITS + FITS / 8);
+    atomic_store(&k->survey.chunk_price, INFINITY); /* as after an eviction from flash */
+    standing_note_eviction(e.ctx, k, 0, NULL);
+    r.is_bulk = r.is_new = true;
+    cr_expect(not(store_decline(e.ctx, &r)));
 }
