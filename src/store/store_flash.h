@@ -106,6 +106,7 @@ enum store_stub {
     STORE_STUB_COLD,
     STORE_STUB_READ,    /* twice or more, and at least once since its value was written */
     STORE_STUB_RENEWED, /* a touch or a resync has put it into the window of eviction */
+    STORE_STUB_NEWEST,  /* the same, and it is in the first quarter of that window */
 };
 
 /* Looks up the stub for record->place, and gives the record its expiry time. */

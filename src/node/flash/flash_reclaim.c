@@ -10,7 +10,7 @@
 
 #define SCAN_BUCKETS  4096u              /* of one step: some milliseconds */
 #define ORPHANS_SHARE 16u                /* of the regions; so many share one scan */
-#define DEBT_SHARE    2u                 /* of the file */
+#define DEBT_SHARE    2u                 /* of the file; the newest values may owe all of it */
 #define CREDIT_RATIO  8                  /* bytes that are rewritten to free one, at most */
 #define CREDIT_MAX    8                  /* regions; writers may wait while they are rewritten */
 #define JOIN_BYTES    (16 * FLASH_ALIGN) /* of values; a smaller block has too much padding */
@@ -308,8 +308,9 @@ value_stays(struct flash_reclaim *r, const struct store_record *value, enum stor
 {
     const struct live_map_shape *shape = &r->block->regions->map->shape;
     int64_t left = r->rewritable - (int64_t)flash_value_bytes(value->value.len);
-    bool may_owe = rewrites >= FLASH_REWRITES_PROMISED &&
-                   left >= -(int64_t)(shape->regions * shape->region_bytes / DEBT_SHARE);
+    uint64_t debt_max =
+        shape->regions * shape->region_bytes / (stub == STORE_STUB_NEWEST ? 1 : DEBT_SHARE);
+    bool may_owe = rewrites >= FLASH_REWRITES_PROMISED && left >= -(int64_t)debt_max;
 
     if (rewrites == FLASH_REWRITES_ALL &&
         (r->state == FLASH_RECLAIM_COMPACTS || (stub == STORE_STUB_READ && left >= 0) ||
@@ -319,7 +320,7 @@ value_stays(struct flash_reclaim *r, const struct store_record *value, enum stor
     if (stub == STORE_STUB_SPARE) {
         credit_earn(r, (int64_t)flash_value_bytes(value->value.len));
     }
-    return (stub == STORE_STUB_RENEWED && may_owe) ||
+    return (stub >= STORE_STUB_RENEWED && may_owe) ||
            !stub_evict(r, value->key, value->place, value->value.len, may_owe);
 }
 

@@ -5,7 +5,8 @@
  * Otherwise it is the oldest.  Its values are evicted, except for up to half a region of those that
  * clients read.  Values that are promised to stay are rewritten beyond that half: copies at all and
  * quorum, and items that a touch has renewed.  Later victims pay that back, so the device still
- * gets at most two bytes for each that leaves memory.
+ * gets at most two bytes for each that leaves memory.  If that debt grows too large, the newest of
+ * those values go last.
  *
  * While the ring changes, moved keys need the room of dead values and spare copies, which lie
  * between the node's own values.  Each such byte then earns a credit for rewriting cold values.

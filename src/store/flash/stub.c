@@ -377,6 +377,7 @@ store_stub_find(struct store_ctx *c, struct store_record *record)
     store_lock_any(c, record->key, store_hash(record->key), &t);
     if (txn_has_place(&t, record->place)) {
         uint32_t meta = item_meta(t.raw), seen = item_age_seen(&s->age, t.raw, meta);
+        uint32_t age = evict_rank_age(s, t.raw, seen, c->sec);
         struct item_ext x = item_ext(t.raw, meta);
 
         if (x.touches != record->touches) {
@@ -386,9 +387,9 @@ store_stub_find(struct store_ctx *c, struct store_record *record)
         ret = (seen & SEEN_FREQ_MASK) > READS_KEPT ? STORE_STUB_READ : STORE_STUB_COLD;
         if (seen_is_spare(seen)) {
             ret = STORE_STUB_SPARE;
-        } else if (evict_rank_age(s, t.raw, seen, c->sec) <= evict_rank_window(s) &&
+        } else if (age <= evict_rank_window(s) &&
                    (x.touches != 0 || atomic_load(&s->keeps) != NULL)) {
-            ret = STORE_STUB_RENEWED;
+            ret = age <= evict_rank_window(s) / 4 ? STORE_STUB_NEWEST : STORE_STUB_RENEWED;
         }
     }
     store_unlock(&t);

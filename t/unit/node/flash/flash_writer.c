@@ -6,6 +6,7 @@
 #include "flash_rig.h"
 #include "store/store_admin.h"
 #include "store/store_flash.h"
+#include "store/store_replication.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -233,6 +234,36 @@ Test(flash_writer, rewrites_at_most_double_the_wear)
     }
     cr_expect_gt(metric(M_FLASH_REWRITES), 1000);
     cr_expect_leq(2 * metric(M_FLASH_REWRITES), metric(M_FLASH_OBJECTS_WRITTEN));
+}
+
+static bool
+keeps_all(void *arg, struct slice key, uint64_t hash, bool is_evicted)
+{
+    (void)arg, (void)key, (void)hash;
+    return !is_evicted;
+}
+
+Test(flash_writer, touched_values_outlast_old_copies_that_use_up_the_rewrites)
+{
+    struct store_txn t;
+
+    begin(16 * MB, NULL, NULL);
+    store_set_keeper(n.node->store, keeps_all, NULL);
+    flash_rig_put(&r, 0, 1500, LEN);
+    cr_assert(flash_rig_place(&r, flash_rig_key(&r, 0)) != 0);
+    for (uint32_t i = 1500; i < 6000; i += 50) {
+        flash_rig_put(&r, i, 50, LEN);
+        for (uint32_t k = 0; k < 500; k += 13) {
+            struct slice key = flash_rig_key(&r, k);
+
+            cr_assert_eq(flash_rig_count(&r, k, 1), 1, "key %u after %u writes", k, i);
+            store_lock_fields(n.worker->ctx, key, store_hash(key), &t);
+            cr_expect(store_set_expiry(&t, store_seconds(n.worker->ctx) + 1000 + i));
+            store_bump(&t);
+            store_unlock(&t);
+        }
+    }
+    cr_expect_gt(metric(M_FLASH_OBJECTS_EVICTED), 2000);
 }
 
 /* Deletes four of five values once they are on flash.  Returns how many are left. */
