@@ -208,6 +208,12 @@ consensus_is_founder(const struct consensus *c, uint64_t cluster)
     return (cluster & FOUNDER_MASK) == founder_mark(c);
 }
 
+usec_t
+consensus_founded_at(uint64_t cluster)
+{
+    return (usec_t)(cluster >> FOUNDER_BITS) * USEC_PER_MSEC;
+}
+
 bool
 consensus_found(struct consensus *c, const struct vote_ring *after,
                 const struct ring_entries *entries, usec_t now)

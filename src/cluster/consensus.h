@@ -59,6 +59,8 @@ bool consensus_found(struct consensus *c, const struct vote_ring *after,
                      const struct ring_entries *entries, usec_t now);
 /* True if this process has founded the cluster with that vote_ring.cluster. */
 bool consensus_is_founder(const struct consensus *c, uint64_t cluster);
+/* Returns the time at which that cluster was founded, by its founder's clock. */
+usec_t consensus_founded_at(uint64_t cluster);
 /* Takes a copy of another node's ring if it is later, and the entries have its digest. */
 void consensus_learn(struct consensus *c, const struct vote_ring *r,
                      const struct ring_entries *entries, usec_t now);

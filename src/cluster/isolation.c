@@ -91,7 +91,9 @@ isolation_next(const struct isolation *s, const struct view *v)
         if (ends_isolation(v, n)) {
             return SEARCH_DONE;
         }
-        all_suffice &= n->info.search == SEARCH_MAJORITY;
+        /* A node that has just started may bring the saved ring of the real cluster. */
+        all_suffice &= n->info.search == SEARCH_MAJORITY &&
+                       (n->info.phase != PHASE_JOINING || n->in_ring || !view_is_serving(v));
     }
     if (2 * back <= s->former_count && !seeds_suffice(s, v, true)) {
         return SEARCH_MINORITY;

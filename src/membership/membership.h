@@ -54,6 +54,7 @@ enum membership_event_kind {
     MEMBERSHIP_OUTAGE,            /* this node gave up waiting for the nodes of its last run */
     MEMBERSHIP_AWAITS,            /* this new node waits for members that have an earlier ring */
     MEMBERSHIP_BEHIND,            /* this node waits, without a limit, for nodes with later data */
+    MEMBERSHIP_LOST_WRITES,       /* such a node is gone, or has lost its files */
     MEMBERSHIP_DISCARDS,          /* it gives up the records of its memory file: the ring lacks its
                                      last run (on), or no other node serves (!on) */
     MEMBERSHIP_DRAINS,            /* this node's stop becomes a drain: too many others are away */

@@ -5,6 +5,9 @@
  * since which run its data directory has all its writes. The saved ring names the run that served
  * then. node/replication/resync/last_stop.h judges the records by the result.
  *
+ * A node that waits without any files announces a run after its present one. The nodes that stopped
+ * before it then know that they must not wait for it in turn.
+ *
  * Tested in t/unit/membership/membership_stopped.c.
  */
 #include "membership/membership_impl.h"
@@ -47,10 +50,17 @@ later_writes_are_lost(const struct view *v, const struct view *saved)
 void
 membership_first_run_instruct(struct membership *c, struct view *v)
 {
+    uint64_t was = c->self.first_run;
+
     v->lacks_later_writes =
         membership_first_run_has_to_judge(c) && later_writes_are_lost(v, c->restore.view);
-    if (v->lacks_later_writes && c->self.phase != PHASE_JOINING) { /* it drops its own writes too */
-        c->tell_ready |= c->self.first_run != c->self.nonce;
+    if (c->self.phase != PHASE_JOINING && membership_restore_lacks_files(c)) {
+        c->self.first_run = c->self.nonce + 1;
+    } else if (was > c->self.nonce) {
         c->self.first_run = c->self.nonce;
+    } else if (v->lacks_later_writes && c->self.phase != PHASE_JOINING && was < c->self.nonce) {
+        c->self.first_run = c->self.nonce; /* it drops its own writes too */
+        (void)membership_note_add(c, MEMBERSHIP_LOST_WRITES);
     }
+    c->tell_ready |= c->self.first_run != was;
 }

@@ -544,6 +544,14 @@ void membership_restore_on_merge(struct membership *c);
 /* Call before this node follows an agreed ring. It may take up its saved ring instead. */
 void membership_restore_on_ring(struct membership *c, const struct vote_ring *r,
                                 const struct ring_entries *entries, usec_t now);
+/* True if the nodes of a saved ring are just starting, and another cluster is so new that its nodes
+ * may be members that have lost their files. That cluster has to wait for the rest. */
+bool membership_restore_interrupts(const struct membership *c, const struct ring_entries *saved,
+                                   const struct ring_entries *founded, uint64_t cluster,
+                                   usec_t now);
+/* True if this node has no files of its cluster, and no node serves. It then waits: its misses
+ * could free locks that clients hold. */
+bool membership_restore_lacks_files(const struct membership *c);
 /* See membership_locked_out(). */
 void membership_restore_shut(struct membership *c, usec_t now);
 

@@ -12,9 +12,10 @@
  * reverse order of their stops. Only an operator's "forget" ends the wait for an absent node.
  *
  * A new node that meets such nodes waits with them. If it served first, they would take it for the
- * cluster, and their keys would miss until they had offered them. If it has started first, and has
- * founded a cluster, they do not join that one: it joins theirs, and then waits. That includes a
- * sole seed, which has taken itself for a new cluster.
+ * cluster, and their keys would miss until they had offered them. If such nodes have started first,
+ * and have founded a cluster, they join the saved one, and then wait. That includes a sole seed,
+ * which has taken itself for a new cluster. An established cluster of several nodes stays: a
+ * forgotten machine must not stop it.
  *
  * A locked-out node knows that others are running. It waits until it reaches one. With records it
  * waits LOCKED_WAIT more, since the node that rejects it may have newer ones.
@@ -27,6 +28,7 @@
 
 #define OTHERS_WAIT  (30 * USEC_PER_SEC) /* for the others: machines do not start all at once */
 #define NEW_WAIT     (2 * OTHERS_WAIT)   /* of a new node, for a member that has a ring */
+#define FOUNDED_NEW  (900 * USEC_PER_SEC) /* a start of all nodes may take so long */
 #define LOCKED_WAIT  (600 * USEC_PER_SEC) /* for an operator to fix the keys */
 
 /* For the profile "lan"; see membership_scale(). */
@@ -339,16 +341,45 @@ nodes_are_isolated(const struct membership *c, const struct ring_entries *entrie
     return true;
 }
 
-/* True if another ring has only ever had one node, and that may be a member without its files: the
- * saved ring names it, or no operator has moved this node by changing its seeds. */
+bool
+membership_restore_interrupts(const struct membership *c, const struct ring_entries *saved,
+                              const struct ring_entries *founded, uint64_t cluster, usec_t now)
+{
+    unsigned outside = 0;
+    struct swim_member m;
+
+    for (size_t i = 0; i < ring_entries_count(saved); i++) {
+        const struct ring_entry *op = ring_entries_at(saved, i);
+
+        if (op->kind != RING_ENTRY_MEMBER || op->weight == 0 ||
+            ring_entries_find(founded, op->node)) {
+            continue;
+        }
+        bool runs = membership_find_live(c, op->node, &m);
+
+        if (runs && m.info->phase != PHASE_JOINING) {
+            return false;
+        }
+        outside += runs ? 1 : 2; /* a single node that runs can offer its records itself */
+    }
+    return outside > 1 && now - consensus_founded_at(cluster) < FOUNDED_NEW;
+}
+
+/* True if members without their files may have founded another ring: the saved ring names its
+ * voters, or no operator has moved this node by changing its seeds. */
 static bool
-founder_has_lost_files(const struct membership *c, const struct vote_ring *r)
+founders_have_lost_files(const struct membership *c, const struct vote_ring *r,
+                         const struct ring_entries *entries, usec_t now)
 {
     uint32_t seeds = cluster_member_seeds(&c->self);
+    bool are_named = true;
 
-    return r->rank == 1 && r->voter_count == 1 &&
-           (ring_entries_find(c->restore.saved.used, r->voter[0].id) ||
-            (seeds >= CLUSTER_SEEDS_DIGEST && seeds == c->restore.seeds));
+    for (unsigned i = 0; i < r->voter_count; i++) {
+        are_named &= ring_entries_find(c->restore.saved.used, r->voter[i].id) != NULL;
+    }
+    return (are_named || (seeds >= CLUSTER_SEEDS_DIGEST && seeds == c->restore.seeds)) &&
+           ((r->rank == 1 && r->voter_count == 1) ||
+            membership_restore_interrupts(c, c->restore.saved.used, entries, r->cluster, now));
 }
 
 void
@@ -359,7 +390,7 @@ membership_restore_on_ring(struct membership *c, const struct vote_ring *r,
 
     if (c->restore.until != 0 && ring_entries_count(c->ops) == 0 && r->generation != 0 &&
         r->cluster != saved->cluster && ring_plan_order(saved, r) > 0 &&
-        (nodes_are_isolated(c, entries) || founder_has_lost_files(c, r))) {
+        (nodes_are_isolated(c, entries) || founders_have_lost_files(c, r, entries, now))) {
         former_tell(c, now);
         c->restore.until = now + membership_scale(c, MERGE_WAIT);
     }
@@ -419,8 +450,9 @@ static bool
 node_is_ahead(const struct membership *c, const struct view_node *n)
 {
     usec_t since = n->since > c->ring_changed_at ? n->since : c->ring_changed_at;
-    bool is_stuck = n->info.phase == PHASE_JOINING &&
-                    (n->info.ring_digest == 0 || c->swim_now - since > NEW_WAIT);
+    bool is_stuck = n->info.first_run > n->info.nonce ||
+                    (n->info.phase == PHASE_JOINING &&
+                     (n->info.ring_digest == 0 || c->swim_now - since > NEW_WAIT));
 
     return n->place != RING_REPLACED && n->info.id != c->self.id &&
            (n->place != RING_SYNCING ||
@@ -458,9 +490,8 @@ node_has_files(const struct membership *c, const struct view_node *n)
              c->swim_now - since < NEW_WAIT));
 }
 
-/* True if it has none, and no node serves. Its misses could then free locks that others hold. */
-static bool
-self_lacks_files(const struct membership *c)
+bool
+membership_restore_lacks_files(const struct membership *c)
 {
     return c->settings->disk.data_dir[0] != '\0' && c->self.weight > 0 && !c->restore.has_served &&
            write_level_may_exceed_one(c->settings) && membership_is_voted(c) &&
@@ -471,7 +502,7 @@ self_lacks_files(const struct membership *c)
 bool
 membership_is_behind(const struct membership *c)
 {
-    if (self_lacks_files(c)) {
+    if (membership_restore_lacks_files(c)) {
         return c->view_stale || membership_ring_strands(c, node_has_files, node_is_back);
     }
     /* With one replica, no node takes the keys of an absent one. */

@@ -121,7 +121,7 @@ self_is_first(const struct membership *c)
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
         bool has = node_is_in_ring(c, m.info->id);
-        bool has_less = m.info->first_run == m.info->nonce && c->self.first_run != c->self.nonce &&
+        bool has_less = m.info->first_run >= m.info->nonce && c->self.first_run < c->self.nonce &&
                         write_level_may_exceed_one(c->settings);
 
         if (m.state < MEMBER_DEAD && m.info->weight > 0 && m.info->phase != PHASE_JOINING &&

@@ -179,14 +179,17 @@ running_count(const struct membership *c, const struct ring_entries *entries)
 }
 
 /* True if this cluster stays although the other has the higher ring. What remains of a large
- * cluster must not take over a healthy one. A single node may just have restarted. */
+ * cluster must not take over a healthy one. A single node may just have restarted, and isolated
+ * nodes still look for their cluster. */
 static bool
-cluster_stays(struct membership *c, const struct vote_ring *r, const struct ring_entries *entries)
+cluster_stays(struct membership *c, const struct vote_ring *r, const struct ring_entries *entries,
+              usec_t now)
 {
     const struct consensus_status *s = status_of(c);
 
     return r->cluster != s->ring.cluster && ring_plan_order(r, &s->ring) > 0 &&
-           running_count(c, s->entries) > 1 &&
+           running_count(c, s->entries) > 1 && c->self.search == SEARCH_DONE &&
+           !membership_restore_interrupts(c, entries, s->entries, s->ring.cluster, now) &&
            running_count(c, s->entries) > running_count(c, entries) &&
            consensus_outrank(c->votes.consensus, r);
 }
@@ -200,7 +203,7 @@ membership_votes_learn(struct membership *c, const struct membership_rings *hear
 
     membership_restore_on_ring(c, &vote->ring, agreed, now);
     membership_disk_resume(c, &vote->ring, now);
-    if (cluster_stays(c, &vote->ring, agreed)) {
+    if (cluster_stays(c, &vote->ring, agreed, now)) {
         return;
     }
     consensus_learn(c->votes.consensus, &vote->ring, agreed, now);

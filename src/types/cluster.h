@@ -130,7 +130,7 @@ struct member_info {
     uint32_t            operators;   /* digest of that setting among those; likewise. 0: not set */
     uint8_t             guards;      /* GUARD_*; likewise. 0: older releases drop them */
     uint64_t            first_run;   /* its data directory has the writes of all runs from this one
-                                        on; likewise. Its nonce if it has started without any */
+                                        on; likewise. At least its nonce if it has none */
 };
 
 #define CLUSTER_NAME_MAX (CLUSTER_HOST_MAX + 9) /* bytes of "[host]:65535" and its NUL */

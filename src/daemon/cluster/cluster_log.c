@@ -393,6 +393,9 @@ restart_log(const struct membership_event *n)
     } else if (n->kind == MEMBERSHIP_BEHIND) {
         log_line(LOG_LEVEL_WARNING, "cluster: other nodes ran on after this one, and have later "
                  "values; this node serves no key until they are back or forgotten");
+    } else if (n->kind == MEMBERSHIP_LOST_WRITES) {
+        log_line(LOG_LEVEL_WARNING, "cluster: a node that ran on after this one is gone or has "
+                 "lost its files; dropping the values at level all that no other node confirms");
     } else if (n->kind == MEMBERSHIP_DISCARDS) {
         log_line(LOG_LEVEL_WARNING, "cluster: discarding the items of the memory file or flash "
                  "file, because %s; they may be outdated",
@@ -496,6 +499,7 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
     case MEMBERSHIP_OUTAGE:
     case MEMBERSHIP_AWAITS:
     case MEMBERSHIP_BEHIND:
+    case MEMBERSHIP_LOST_WRITES:
     case MEMBERSHIP_DISCARDS:
         restart_log(n);
         return;

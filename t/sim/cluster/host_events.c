@@ -59,6 +59,7 @@ host_take_note(struct host *h, const struct membership_event *n)
         break;
     case MEMBERSHIP_AWAITS:
     case MEMBERSHIP_BEHIND:
+    case MEMBERSHIP_LOST_WRITES:
     case MEMBERSHIP_DISCARDS:
         sim_trace(h->world, "node %u: waits for members that have a ring", h->index);
         break;

@@ -29,6 +29,19 @@ view_of(unsigned peers, enum member_search search)
     return v;
 }
 
+Test(isolation, serving_node_does_not_count_a_node_that_may_bring_a_saved_ring)
+{
+    struct isolation s = { .seed = { addr_of('1'), addr_of('2'), addr_of('3') }, .seed_count = 3 };
+    struct view *v = view_of(1, SEARCH_MAJORITY);
+
+    v->node[0].serving = true;
+    v->node[1].info.phase = PHASE_JOINING;
+    cr_expect(isolation_next(&s, v) == SEARCH_MAJORITY);
+    v->node[1].info.phase = PHASE_SYNCING;
+    cr_expect(isolation_next(&s, v) == SEARCH_DONE);
+    free(v);
+}
+
 Test(isolation, ends_with_a_member_or_with_most_seeds)
 {
     static const struct {

@@ -225,7 +225,7 @@ Test(membership_disk, votes_are_not_resumed_after_a_run_of_the_old_release)
     cr_expect(has_lease(0) && has_lease(1) && has_lease(2));
 }
 
-Test(membership_disk, node_with_votes_of_a_former_cluster_joins_the_new_one)
+Test(membership_disk, node_with_votes_of_a_former_cluster_joins_an_established_one)
 {
     cluster_with_disks(5, "quorum");
     stop_all(0, 5);
@@ -234,7 +234,7 @@ Test(membership_disk, node_with_votes_of_a_former_cluster_joins_the_new_one)
         set(i, "replicas", "2");
     }
     start_all(0, 2);
-    pass(10 * SEC);
+    pass(1000 * SEC);
     start_all(2, 3);
     pass(30 * SEC);
     agree(3, 3);

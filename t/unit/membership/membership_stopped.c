@@ -378,6 +378,8 @@ second_node_drops_its_records(void)
     }
     pass(20 * SEC);
     cr_assert(eq(int, membership_phase(world.node[1].control), PHASE_SYNCING));
+    cr_expect(eq(uint, world.node[1].noted[MEMBERSHIP_LOST_WRITES],
+                 world.node[1].view->lacks_later_writes));
     return world.node[1].view->lacks_later_writes;
 }
 
@@ -592,6 +594,59 @@ Test(membership_stopped, empty_sole_seed_joins_the_saved_ring_and_waits_with_it)
     }
 }
 
+Test(membership_stopped, two_empty_nodes_that_have_met_join_the_saved_ring_only_while_they_are_new)
+{
+    for (int is_old = 0; is_old < 2; is_old++) {
+        cluster_with_disks(4, "2", "all", true);
+        uint64_t cluster_id = world.node[0].view->quorum.ring.cluster;
+
+        stop_in_turn(0, 4, 0);
+        for (int i = 0; i < 3; i++) {
+            if (i < 2) {
+                world.node[i].facts.len = world.node[i].votes.len = 0;
+            }
+            start(i);
+            seeds(i, 0, 1);
+            pass(i == 1 && is_old ? 1000 * SEC : 20 * SEC);
+        }
+        cr_expect(eq(int, serving(0), is_old));
+        cr_expect(eq(int, serving(2), is_old));
+        start(3);
+        seeds(3, 0, 1);
+        pass(10 * SEC);
+        agree(4, 4);
+        cr_expect(eq(int, world.node[0].view->quorum.ring.cluster != cluster_id, is_old));
+        teardown();
+        setup();
+    }
+}
+
+Test(membership_stopped, isolated_nodes_join_the_saved_ring_however_long_they_have_served)
+{
+    struct membership_out out;
+
+    cluster_with_disks(5, "3", "all", false);
+    uint64_t cluster_id = world.node[0].view->quorum.ring.cluster;
+
+    stop_in_turn(0, 5, 0);
+    for (int i = 0; i < 2; i++) {
+        world.node[i].facts.len = world.node[i].votes.len = 0;
+        start_with_all_seeds(i);
+        membership_set_search(world.node[i].control, SEARCH_MINORITY, world.now, &out);
+        obey(i, &out);
+    }
+    pass(1000 * SEC);
+    cr_assert(serving(0) && serving(1));
+    start_with_all_seeds(2);
+    pass(20 * SEC);
+    cr_expect(not(serving(0) || serving(1) || serving(2)));
+    start_with_all_seeds(3);
+    start_with_all_seeds(4);
+    pass(20 * SEC);
+    agree(5, 5);
+    cr_expect(eq(u64, world.node[0].view->quorum.ring.cluster, cluster_id));
+}
+
 Test(membership_stopped, node_with_other_seeds_joins_a_cluster_of_one_despite_its_saved_ring)
 {
     cluster_with_disks(3, "2", "all", true);
@@ -638,7 +693,7 @@ Test(membership_stopped, empty_node_that_ran_last_ends_the_wait_of_the_others)
     start_empty_and_alone(2);
     start_with_all_seeds(0);
     start_with_all_seeds(1);
-    pass(100 * SEC);
+    pass(15 * SEC);
     agree(3, 3);
 }
 
