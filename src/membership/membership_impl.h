@@ -280,6 +280,11 @@ void membership_votes_received(struct membership *c, struct vote_voter from,
                                const struct membership_rings *heard, usec_t now);
 /* Follows a whole ring or draft, if it is later. */
 void membership_votes_learn(struct membership *c, const struct membership_rings *heard, usec_t now);
+/* True if a cluster with these entries is so new that its nodes may be members of a saved ring that
+ * have lost their files, and the other members of that ring are only starting. */
+bool membership_votes_is_premature(const struct membership *c, const struct vote_ring *r,
+                                   const struct ring_entries *entries,
+                                   const struct ring_entries *saved, usec_t now);
 /* Starts a series with the entries in use and these changes. Returns false to be called again. */
 bool membership_votes_found(struct membership *c, const struct ring_changes *changes, usec_t now);
 /* Writes the messages of a vote and its changes, which point to *vote. Returns their number. */
@@ -544,11 +549,6 @@ void membership_restore_on_merge(struct membership *c);
 /* Call before this node follows an agreed ring. It may take up its saved ring instead. */
 void membership_restore_on_ring(struct membership *c, const struct vote_ring *r,
                                 const struct ring_entries *entries, usec_t now);
-/* True if the nodes of a saved ring are just starting, and another cluster is so new that its nodes
- * may be members that have lost their files. That cluster has to wait for the rest. */
-bool membership_restore_interrupts(const struct membership *c, const struct ring_entries *saved,
-                                   const struct ring_entries *founded, uint64_t cluster,
-                                   usec_t now);
 /* True if this node has no files of its cluster, and no node serves. It then waits: its misses
  * could free locks that clients hold. */
 bool membership_restore_lacks_files(const struct membership *c);

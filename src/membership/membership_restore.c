@@ -28,7 +28,6 @@
 
 #define OTHERS_WAIT  (30 * USEC_PER_SEC) /* for the others: machines do not start all at once */
 #define NEW_WAIT     (2 * OTHERS_WAIT)   /* of a new node, for a member that has a ring */
-#define FOUNDED_NEW  (900 * USEC_PER_SEC) /* a start of all nodes may take so long */
 #define LOCKED_WAIT  (600 * USEC_PER_SEC) /* for an operator to fix the keys */
 
 /* For the profile "lan"; see membership_scale(). */
@@ -341,30 +340,6 @@ nodes_are_isolated(const struct membership *c, const struct ring_entries *entrie
     return true;
 }
 
-bool
-membership_restore_interrupts(const struct membership *c, const struct ring_entries *saved,
-                              const struct ring_entries *founded, uint64_t cluster, usec_t now)
-{
-    unsigned outside = 0;
-    struct swim_member m;
-
-    for (size_t i = 0; i < ring_entries_count(saved); i++) {
-        const struct ring_entry *op = ring_entries_at(saved, i);
-
-        if (op->kind != RING_ENTRY_MEMBER || op->weight == 0 ||
-            ring_entries_find(founded, op->node)) {
-            continue;
-        }
-        bool runs = membership_find_live(c, op->node, &m);
-
-        if (runs && m.info->phase != PHASE_JOINING) {
-            return false;
-        }
-        outside += runs ? 1 : 2; /* a single node that runs can offer its records itself */
-    }
-    return outside > 1 && now - consensus_founded_at(cluster) < FOUNDED_NEW;
-}
-
 /* True if members without their files may have founded another ring: the saved ring names its
  * voters, or no operator has moved this node by changing its seeds. */
 static bool
@@ -379,7 +354,7 @@ founders_have_lost_files(const struct membership *c, const struct vote_ring *r,
     }
     return (are_named || (seeds >= CLUSTER_SEEDS_DIGEST && seeds == c->restore.seeds)) &&
            ((r->rank == 1 && r->voter_count == 1) ||
-            membership_restore_interrupts(c, c->restore.saved.used, entries, r->cluster, now));
+            membership_votes_is_premature(c, r, entries, c->restore.saved.used, now));
 }
 
 void

@@ -15,6 +15,7 @@
 #include "store/store_replication.h"
 
 #define REQUEST_LASTS (200 * USEC_PER_MSEC) /* then the steps have to repeat it */
+#define FOUNDED_NEW   (900 * USEC_PER_SEC)  /* a start of all nodes may take so long */
 #define DRAFT_WAIT    (100 * USEC_PER_MSEC) /* for the voters, which may be alive after all */
 
 static const struct consensus_status *
@@ -78,15 +79,48 @@ self_is_cut_off(const struct membership *c)
     return c->majority.state == MAJORITY_NO || !status_of(c)->has_majority;
 }
 
-/* True if this node takes its first ring of a cluster, and has so far been alone or isolated. */
+bool
+membership_votes_is_premature(const struct membership *c, const struct vote_ring *r,
+                              const struct ring_entries *entries, const struct ring_entries *saved,
+                              usec_t now)
+{
+    bool has_others = false, is_related = false;
+    struct swim_member m;
+
+    for (size_t i = 0; i < ring_entries_count(saved); i++) {
+        const struct ring_entry *op = ring_entries_at(saved, i);
+
+        if (op->kind != RING_ENTRY_MEMBER || op->weight == 0) {
+            continue;
+        }
+        if (ring_entries_find(entries, op->node)) {
+            is_related = true;
+        } else if (membership_find_live(c, op->node, &m) && m.info->phase != PHASE_JOINING) {
+            return false;
+        } else {
+            has_others = true;
+        }
+    }
+    for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
+        is_related |= m.info->phase == PHASE_JOINING &&
+                      cluster_member_seeds(m.info) == cluster_member_seeds(&c->self);
+    }
+    return has_others && is_related && now - consensus_founded_at(r->cluster) < FOUNDED_NEW;
+}
+
+/* True if this node takes its first ring of a cluster, and has so far been alone, isolated or in a
+ * premature cluster. */
 static bool
-self_is_newcomer(const struct membership *c, const struct vote_ring *was)
+self_is_newcomer(const struct membership *c, const struct vote_ring *was, usec_t now)
 {
     uint64_t cluster = status_of(c)->ring.cluster;
     bool is_alone = ring_plan_size(was == &c->votes.ring ? c->ops : c->restore.saved.used) <= 1;
 
     return was->generation != 0
-               ? was->cluster != cluster && (is_alone || c->self.search != SEARCH_DONE)
+               ? was->cluster != cluster &&
+                     (is_alone || c->self.search != SEARCH_DONE ||
+                      (was == &c->votes.ring &&
+                       membership_votes_is_premature(c, was, c->ops, status_of(c)->entries, now)))
                : c->self.phase == PHASE_JOINING && is_alone &&
                      !consensus_is_founder(c->votes.consensus, cluster);
 }
@@ -105,7 +139,7 @@ ring_use(struct membership *c, const struct ring_entries *entries,
         membership_wake_by(c, now + USEC_PER_SEC);
         return;
     }
-    if (c->node && c->self.weight > 0 && self_is_newcomer(c, was)) {
+    if (c->node && c->self.weight > 0 && self_is_newcomer(c, was, now)) {
         store_end_lone_life(c->node->store, ring_entries_find(entries, c->self.id) != NULL, now);
     }
     if (was->generation != 0 && was->cluster != status_of(c)->ring.cluster) {
@@ -189,7 +223,7 @@ cluster_stays(struct membership *c, const struct vote_ring *r, const struct ring
 
     return r->cluster != s->ring.cluster && ring_plan_order(r, &s->ring) > 0 &&
            running_count(c, s->entries) > 1 && c->self.search == SEARCH_DONE &&
-           !membership_restore_interrupts(c, entries, s->entries, s->ring.cluster, now) &&
+           !membership_votes_is_premature(c, &s->ring, s->entries, entries, now) &&
            running_count(c, s->entries) > running_count(c, entries) &&
            consensus_outrank(c->votes.consensus, r);
 }

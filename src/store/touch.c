@@ -13,9 +13,8 @@
 #include "store/store_impl.h"
 #include <assert.h>
 
-#define LINEAR_BITS   14      /* of the seconds that have a rank each */
-#define MANTISSA_BITS 12      /* of the ranks for each doubling beyond them */
-#define RANK_BY_AGE   0xe000u /* at most; the rest is left for counting */
+#define LINEAR_BITS   14 /* of the seconds that have a rank each */
+#define MANTISSA_BITS 12 /* of the ranks for each doubling beyond them */
 
 static uint32_t
 rank_of_age(const struct store_ctx *c, uint64_t version)
@@ -30,7 +29,7 @@ rank_of_age(const struct store_ctx *c, uint64_t version)
     uint64_t rank = (1u << LINEAR_BITS) + ((uint64_t)(high - LINEAR_BITS) << MANTISSA_BITS) +
                     (seconds >> (high - MANTISSA_BITS)) - (1u << MANTISSA_BITS);
 
-    return rank < RANK_BY_AGE ? (uint32_t)rank : RANK_BY_AGE;
+    return rank < TOUCH_RANK_BY_AGE ? (uint32_t)rank : TOUCH_RANK_BY_AGE;
 }
 
 usec_t

@@ -191,8 +191,25 @@ def sole_seed_loses_its_disk_and_starts_first() -> None:
         c.expect(changed | kept, "no session is lost, and no old one is back")
 
 
+def two_nodes_lose_their_disks_and_are_flushed_before_the_third_starts() -> None:
+    with full_cluster(3, replicas=3) as c:
+        changed, kept = stop_all_and_write_between(c)
+        for index in (0, 1):
+            shutil.rmtree(os.path.join(c.folder, f"data-{index}"))
+            c.cluster_ports[index] = free_ports(1)[0]
+        c.settings["join"] = "127.0.0.1:%d" % c.cluster_ports[0]
+        for index in (0, 1):
+            c.restart(index)
+        c.until(lambda: "in sync: 2" in c.node(0).ctl("sync-status")[1], "they have met")
+        tap.is_(c.node(0).ctl("flush")[0], 0, "which is flushed")
+        c.restart(2)
+        c.synced()
+        c.expect(changed | kept, "no session is lost, and no old one is back")
+
+
 if __name__ == "__main__":
     run([sessions_outlast_stops_in_turn, sessions_outlast_stops_beside_quorum_keys,
          sessions_outlast_stops_right_after_a_flood, early_node_waits_for_the_later_replica,
          last_node_loses_its_disk, last_node_is_forgotten, fallback_loses_its_disk,
-         fallback_is_forgotten, sole_seed_loses_its_disk_and_starts_first], sys.argv[1:])
+         fallback_is_forgotten, sole_seed_loses_its_disk_and_starts_first,
+         two_nodes_lose_their_disks_and_are_flushed_before_the_third_starts], sys.argv[1:])

@@ -318,7 +318,9 @@ touch_version(const struct removal_note *key, uint64_t now)
 {
     usec_t latest = touch_latest(key->version, key->touches);
 
-    return latest < store_time_of(now) ? store_version_of_time(latest) : now;
+    return key->touches < TOUCH_RANK_BY_AGE && latest < store_time_of(now)
+               ? store_version_of_time(latest)
+               : now;
 }
 
 static void

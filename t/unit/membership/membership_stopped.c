@@ -647,6 +647,27 @@ Test(membership_stopped, isolated_nodes_join_the_saved_ring_however_long_they_ha
     cr_expect(eq(u64, world.node[0].view->quorum.ring.cluster, cluster_id));
 }
 
+Test(membership_stopped, waiting_node_that_is_told_to_join_a_new_cluster_does_not_stop_it)
+{
+    struct membership_out out;
+
+    cluster_with_disks(4, "3", "all", false);
+    stop_in_turn(0, 4, 0);
+    start_with_all_seeds(0);
+    pass(40 * SEC);
+    for (int i = 4; i < 6; i++) {
+        start(i);
+        seeds(i, 4, 6);
+    }
+    pass(10 * SEC);
+    struct addr target = world.node[4].control->self.addr;
+
+    membership_join(world.node[0].control, &target, 1, world.now, &out);
+    obey(0, &out);
+    pass(20 * SEC);
+    cr_expect(serving(4) && serving(5));
+}
+
 Test(membership_stopped, node_with_other_seeds_joins_a_cluster_of_one_despite_its_saved_ring)
 {
     cluster_with_disks(3, "2", "all", true);

@@ -338,6 +338,13 @@ Test(removals, old_touch_casts_doubt_only_on_absences_that_began_before_it)
     cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_PURGED);
     r.as_of = written + 20 * SECOND;
     cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_MISSING);
+
+    r = (struct store_record){ .key = SLICE("ancient"), .touches = 0xe000 };
+    r.version = written - 300 * 86400 * SECOND;
+    cr_assert(store_do_without(e.ctx, &r));
+    r.touches = 0;
+    r.as_of = written + 20 * SECOND;
+    cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_PURGED, "its rank tells no time");
     engine_fini(&e);
 }
 
