@@ -289,14 +289,16 @@ caller_belongs(const struct membership *c, const struct gossip_codec_header *h,
 }
 
 /* True if the caller has started a cluster alone, while this node waits to resume its own. This
- * node would otherwise give up its ring and votes. The caller retries, and is then taken in. */
+ * node would otherwise give up its ring and votes. The caller retries, and is then taken in. A node
+ * of the saved ring is taken in at once, since this node waits for it. */
 static bool
-caller_is_early(const struct membership *c, const struct sender *s)
+caller_is_early(const struct membership *c, node_id id, const struct sender *s)
 {
     uint64_t saved = c->restore.saved.vote.ring.cluster;
 
     return c->restore.until != 0 && ring_entries_count(c->ops) == 0 && saved != 0 && s->rank == 1 &&
-           s->cluster != saved && !s->shares_run;
+           s->cluster != saved && !s->shares_run &&
+           (!ring_entries_find(c->restore.saved.used, id) || c->restore.saved.vote.ring.rank == 1);
 }
 
 static void
@@ -341,7 +343,7 @@ membership_identity_admits_state(struct membership *c, const struct gossip_codec
                     h->identity != GOSSIP_CODEC_IDENTITY_NONE &&
                     membership_identity(c) != GOSSIP_CODEC_IDENTITY_NONE;
 
-    if (!is_other && !calls && caller_is_early(c, &s)) {
+    if (!is_other && !calls && caller_is_early(c, h->from, &s)) {
         return false;
     }
     if (!is_other && (calls ? !s.origin.refused : caller_belongs(c, h, &s))) {

@@ -367,7 +367,6 @@ membership_restore_on_ring(struct membership *c, const struct vote_ring *r,
         r->cluster != saved->cluster && ring_plan_order(saved, r) > 0 &&
         (nodes_are_isolated(c, entries) || founders_have_lost_files(c, r, entries, now))) {
         former_tell(c, now);
-        c->restore.until = now + membership_scale(c, MERGE_WAIT);
     }
 }
 
@@ -384,12 +383,29 @@ membership_restore_on_merge(struct membership *c)
     c->restore.has_served = false;
 }
 
-/* No other node serves, and this one has waited long enough. */
+/* True if all former primaries run, with or without their files. */
+static bool
+all_are_running(const struct membership *c)
+{
+    struct swim_member m;
+
+    for (size_t i = 0; i < ring_entries_count(c->restore.saved.used); i++) {
+        const struct ring_entry *op = ring_entries_at(c->restore.saved.used, i);
+
+        if (ring_entry_held(op) && !membership_find_live(c, op->node, &m)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The nodes cannot simply resume. This one tells its ring, and waits for the rings of the rest. */
 static enum restore_result
 outage_look(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c),
                             *was = ring_entries_find(c->restore.saved.used, c->self.id);
+    usec_t merged_at = now + membership_scale(c, MERGE_WAIT);
     struct addr peer;
 
     if (membership_others_serve(c) && find_running_node(c, &peer)) {
@@ -400,7 +416,10 @@ outage_look(struct membership *c, usec_t now)
             (void)membership_note_add(c, MEMBERSHIP_OUTAGE);
         }
         former_tell(c, now);
-        c->restore.until = now + membership_scale(c, MERGE_WAIT);
+        c->restore.until = c->restore.until > merged_at ? c->restore.until : merged_at;
+    }
+    if (c->restore.until > merged_at && (membership_others_serve(c) || all_are_running(c))) {
+        c->restore.until = merged_at;
     }
     if (now < c->restore.until) {
         return RESTORE_WAIT;

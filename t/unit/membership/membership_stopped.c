@@ -647,6 +647,27 @@ Test(membership_stopped, isolated_nodes_join_the_saved_ring_however_long_they_ha
     cr_expect(eq(u64, world.node[0].view->quorum.ring.cluster, cluster_id));
 }
 
+Test(membership_stopped, nodes_that_stopped_together_wait_for_all_and_no_longer_beside_an_empty_one)
+{
+    for (int empty = 0; empty < 4; empty += 3) { /* the seed, and another node */
+        cluster_with_disks(4, "2", "all", false);
+        for (int i = 0; i < 4; i++) {
+            stop(i);
+        }
+        world.node[empty].facts.len = world.node[empty].votes.len = 0;
+        for (int k = 0; k < 4; k++) {
+            start((empty + k) % 4);
+            seeds((empty + k) % 4, 0, 1);
+            pass(5 * SEC);
+            cr_expect(eq(int, world.node[1].control && serving(1), k == 3),
+                      "%d nodes, from node %d", k + 1, empty);
+        }
+        agree(4, 4);
+        teardown();
+        setup();
+    }
+}
+
 Test(membership_stopped, waiting_node_that_is_told_to_join_a_new_cluster_does_not_stop_it)
 {
     struct membership_out out;
