@@ -578,9 +578,6 @@ standing_keeps(struct store_ctx *c, const struct item_lock *g)
 
 /* Sets the expiry time and rank of t->raw, which may replace it. Returns false if out of memory. */
 bool touch_apply(struct store_txn *t, uint32_t expires, uint32_t touches);
-#define TOUCH_RANK_BY_AGE 0xe000u /* higher ranks only count, and tell no time */
-/* Returns the latest time of day of a touch with a lower rank; with 0, that of the write. */
-usec_t touch_latest(uint64_t version, uint32_t rank);
 /* Does that if the record is a later touch of t->raw. Returns true if it has. */
 bool touch_merge(struct store_txn *t, const struct store_record *r);
 

@@ -1,50 +1,13 @@
 /*
- * touch.c - changes the expiry time of an item, and orders such changes.
- *
- * A touch keeps the version, because that is the cas value. Its rank within the version is the
- * item's age at that moment, so the later of two touches wins even if they met different replicas.
- * The rank counts seconds for four hours, and then steps of about 1/4000 of the age. A touch within
- * the same step takes the next rank, so ranks run ahead of the clock while touches come faster.
+ * touch.c - changes the expiry time of an item.
  *
  * Tested in t/unit/store/touch.c.
  */
 #include "store/compress/compressed_item.h"
 #include "store/flash/stub_layout.h"
 #include "store/store_impl.h"
+#include "store/touch_rank.h"
 #include <assert.h>
-
-#define LINEAR_BITS   14 /* of the seconds that have a rank each */
-#define MANTISSA_BITS 12 /* of the ranks for each doubling beyond them */
-
-static uint32_t
-rank_of_age(const struct store_ctx *c, uint64_t version)
-{
-    usec_t age = store_time_of(c->wall) - store_time_of(version);
-    uint64_t seconds = age > 0 ? (uint64_t)(age / USEC_PER_SEC) : 0;
-
-    if (seconds >> LINEAR_BITS == 0) {
-        return (uint32_t)seconds;
-    }
-    int high = 63 - __builtin_clzll(seconds);
-    uint64_t rank = (1u << LINEAR_BITS) + ((uint64_t)(high - LINEAR_BITS) << MANTISSA_BITS) +
-                    (seconds >> (high - MANTISSA_BITS)) - (1u << MANTISSA_BITS);
-
-    return rank < TOUCH_RANK_BY_AGE ? (uint32_t)rank : TOUCH_RANK_BY_AGE;
-}
-
-usec_t
-touch_latest(uint64_t version, uint32_t rank)
-{
-    uint32_t end = rank == 0 ? 0 : rank + 1;
-    uint64_t seconds = end;
-
-    if (end >> LINEAR_BITS != 0) {
-        end -= 1u << LINEAR_BITS;
-        seconds = (uint64_t)((1u << MANTISSA_BITS) + end % (1u << MANTISSA_BITS))
-                  << ((end >> MANTISSA_BITS) + LINEAR_BITS - MANTISSA_BITS);
-    }
-    return store_time_of(version) + (usec_t)seconds * USEC_PER_SEC;
-}
 
 /* Gives t->raw room for an expiry time. Returns false if out of memory, or if it is corrupt. */
 static bool
@@ -111,10 +74,11 @@ store_set_expiry(struct store_txn *t, uint32_t expires)
     bool is_apart = atomic_load_explicit(&t->ctx->store->kept_since, memory_order_relaxed) != 0;
 
     /* A node that is out of reach may have given the item another expiry time meanwhile. */
-    if (expires == t->hit.expires && (!is_apart || rank_of_age(t->ctx, t->hit.version) < next)) {
+    if (expires == t->hit.expires &&
+        (!is_apart || touch_rank_at(t->ctx->wall, t->hit.version) < next)) {
         return true;
     }
-    uint32_t rank = rank_of_age(t->ctx, t->hit.version);
+    uint32_t rank = touch_rank_at(t->ctx->wall, t->hit.version);
 
     rank = rank > next ? rank : next;
     /* The rank must not wrap. A value on flash is bound to its version, so it keeps the last. */

@@ -20,7 +20,7 @@ struct record {
     int64_t      expires;      /* unix seconds by the sender's clock, 0 never; of a tombstone: when
                                   it may be forgotten */
     uint32_t     client_flags;
-    uint16_t     touches;      /* rank of the last change of its expiry: store/touch.c */
+    uint16_t     touches;      /* rank of the last change of its expiry: store/touch_rank.h */
     uint64_t     version;      /* 1..RECORD_VERSION_MAX */
     uint64_t     cas;          /* chosen by a client, else 0 */
     uint64_t     request;      /* id of the forwarded command that made it, 0: none */

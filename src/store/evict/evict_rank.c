@@ -3,6 +3,7 @@
 #include "store/compress/compressed_item.h"
 #include "store/evict/pool_limits.h"
 #include "store/store_sizing.h"
+#include "store/touch_rank.h"
 
 #include <math.h>
 #include <stdlib.h>

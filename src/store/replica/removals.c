@@ -1,7 +1,7 @@
 #include "store/replica/removals.h"
 #include "base/spin.h"
-#include "store/store_impl.h"
 #include "store/store_raise.h"
+#include "store/touch_rank.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -3,6 +3,7 @@
  */
 #include "engine.h"
 #include "store/store_impl.h"
+#include "store/touch_rank.h"
 #include "store/store_replication.h"
 
 #define DAY (24 * 3600)
