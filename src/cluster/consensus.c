@@ -4,8 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define FOUNDER_BITS 20
-#define FOUNDER_MASK ((UINT64_C(1) << FOUNDER_BITS) - 1)
+#define FOUNDER_MASK ((UINT64_C(1) << CONSENSUS_FOUNDER_BITS) - 1)
 
 #define REQUEST_LASTS (200 * USEC_PER_MSEC) /* at a voter; the requester repeats it */
 #define FOUND_DELAY   (200 * USEC_PER_MSEC) /* between the attempts of two founders */
@@ -208,12 +207,6 @@ consensus_is_founder(const struct consensus *c, uint64_t cluster)
     return (cluster & FOUNDER_MASK) == founder_mark(c);
 }
 
-usec_t
-consensus_founded_at(uint64_t cluster)
-{
-    return (usec_t)(cluster >> FOUNDER_BITS) * USEC_PER_MSEC;
-}
-
 bool
 consensus_found(struct consensus *c, const struct vote_ring *after,
                 const struct ring_entries *entries, usec_t now)
@@ -225,7 +218,7 @@ consensus_found(struct consensus *c, const struct vote_ring *after,
         ring_entries_free(copy);
         return false;
     }
-    first.founded = (uint64_t)(now / USEC_PER_MSEC) << FOUNDER_BITS | founder_mark(c);
+    first.founded = (uint64_t)(now / USEC_PER_MSEC) << CONSENSUS_FOUNDER_BITS | founder_mark(c);
     first.cluster = first.generation++ == 0 ? first.founded : first.cluster;
     first.voter_count = 1;
     first.voter[0] = (struct vote_voter){ c->config.self.id, c->status.voter_run };

@@ -59,8 +59,16 @@ bool consensus_found(struct consensus *c, const struct vote_ring *after,
                      const struct ring_entries *entries, usec_t now);
 /* True if this process has founded the cluster with that vote_ring.cluster. */
 bool consensus_is_founder(const struct consensus *c, uint64_t cluster);
+
+#define CONSENSUS_FOUNDER_BITS 20 /* of vote_ring.cluster name the founder; the rest is a time */
+
 /* Returns the time at which that cluster was founded, by its founder's clock. */
-usec_t consensus_founded_at(uint64_t cluster);
+static inline usec_t
+consensus_founded_at(uint64_t cluster)
+{
+    return (usec_t)(cluster >> CONSENSUS_FOUNDER_BITS) * USEC_PER_MSEC;
+}
+
 /* Takes a copy of another node's ring if it is later, and the entries have its digest. */
 void consensus_learn(struct consensus *c, const struct vote_ring *r,
                      const struct ring_entries *entries, usec_t now);
