@@ -242,9 +242,8 @@ peer_answers_refuse(struct peer_answers *a, unsigned i, enum peer_entry_kind why
     a->count++;
 }
 
-void
-peer_answers_redirect(struct peer_answers *a, unsigned i, uint16_t node)
+node_id
+peer_answers_owner(const struct peer_answers *a, uint16_t node)
 {
-    peer_answers_refuse(a, i, PEER_NOT_OWNER,
-                        node != ROUTE_NO_NODE ? a->d->worker->view->node[node].info.id : 0);
+    return node != ROUTE_NO_NODE ? a->d->worker->view->node[node].info.id : 0;
 }

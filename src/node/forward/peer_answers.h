@@ -33,5 +33,5 @@ void peer_answers_refuse(struct peer_answers *a, unsigned i, enum peer_entry_kin
                          node_id owner);
 /* Finishes the open frame, if any. */
 void peer_answers_end(struct peer_answers *a);
-/* Refuses the i-th command, and names the key's primary unless node is ROUTE_NO_NODE. */
-void peer_answers_redirect(struct peer_answers *a, unsigned i, uint16_t node);
+/* Returns the owner that a redirect to this route names; 0 for ROUTE_NO_NODE. */
+node_id peer_answers_owner(const struct peer_answers *a, uint16_t node);

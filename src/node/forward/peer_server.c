@@ -208,11 +208,9 @@ serve_redirect(struct peer_answers *a, unsigned i, const struct command *c,
     if (!is_refused && !retry_order_follows_refusal(*refusals, a->asked, c, a->d->worker->now)) {
         return false;
     }
-    const struct worker *w = a->d->worker;
-    node_id named =
-        is_refused && admission.node != ROUTE_NO_NODE ? w->view->node[admission.node].info.id : 0;
+    node_id named = is_refused ? peer_answers_owner(a, admission.node) : 0;
 
-    a->d->lost |= !retry_order_refuse(refusals, a->asked, c, &named, w->now);
+    a->d->lost |= !retry_order_refuse(refusals, a->asked, c, &named, a->d->worker->now);
     peer_answers_refuse(a, i, PEER_NOT_OWNER, named);
     return true;
 }

@@ -54,7 +54,7 @@ upload_end(struct client *d, const struct peer_frame *f, struct upload *p, bool 
     }
     if (admission.verdict == ADMIT_REFUSE) {
         store_drop(w->ctx, item);
-        peer_answers_redirect(&a, 0, admission.node);
+        peer_answers_refuse(&a, 0, PEER_NOT_OWNER, peer_answers_owner(&a, admission.node));
     } else if (denial.code != RPL_OK) {
         store_drop(w->ctx, item); /* the pools have changed meanwhile */
         peer_answers_put(&a, 0, &p->command, &denial);
