@@ -205,7 +205,7 @@ serve_redirect(struct peer_answers *a, unsigned i, const struct command *c,
     struct retry_order_refusals **refusals = &a->d->serve->refusals;
     bool is_refused = admission.verdict == ADMIT_REFUSE;
 
-    if (!is_refused && !retry_order_follows_refusal(*refusals, a->asked, c, a->d->worker->now)) {
+    if (!is_refused && !retry_order_follows_refusal(refusals, a->asked, c, a->d->worker->now)) {
         return false;
     }
     node_id named = is_refused ? peer_answers_owner(a, admission.node) : 0;

@@ -25,6 +25,7 @@ struct refusal_slot {
 
 /* Keys share the slots.  A needless refusal costs one round trip, because its retry passes. */
 struct retry_order_refusals {
+    usec_t until; /* of the last refusal */
     struct refusal_slot slot[REFUSAL_SLOTS];
 };
 
@@ -66,6 +67,7 @@ retry_order_refuse(struct retry_order_refusals **refusals, const struct peer_fra
         *named = s->named;
     }
     refusal_add(&s->any, f->origin, now);
+    (*refusals)->until = s->any.until;
     if (!command_only_reads(c)) {
         refusal_add(&s->write, f->origin, now);
     }
@@ -73,10 +75,15 @@ retry_order_refuse(struct retry_order_refusals **refusals, const struct peer_fra
 }
 
 bool
-retry_order_follows_refusal(const struct retry_order_refusals *refusals, const struct peer_frame *f,
+retry_order_follows_refusal(struct retry_order_refusals **refusals, const struct peer_frame *f,
                             const struct command *c, usec_t now)
 {
-    const struct refusal_slot *s = &refusals->slot[c->hash % REFUSAL_SLOTS];
+    if (now >= (*refusals)->until) {
+        free(*refusals);
+        *refusals = NULL;
+        return false;
+    }
+    const struct refusal_slot *s = &(*refusals)->slot[c->hash % REFUSAL_SLOTS];
 
     return (f->flags & PEER_STREAM) != 0 && c->key.len > 0 &&
            refusal_covers(command_only_reads(c) ? &s->write : &s->any, f->origin, now);

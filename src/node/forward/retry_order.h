@@ -31,9 +31,10 @@ struct worker;
  * memory. */
 bool retry_order_refuse(struct retry_order_refusals **refusals, const struct peer_frame *f,
                         const struct command *c, node_id *named, usec_t now);
-/* True if the command may follow a refused one, and must be refused too. */
-bool retry_order_follows_refusal(const struct retry_order_refusals *refusals,
-                                 const struct peer_frame *f, const struct command *c, usec_t now);
+/* True if the command may follow a refused one, and must be refused too.  Frees *refusals, and sets
+ * it to NULL, once all have expired. */
+bool retry_order_follows_refusal(struct retry_order_refusals **refusals, const struct peer_frame *f,
+                                 const struct command *c, usec_t now);
 
 /* For the i-th command of the frame at the front of a peer's input, if it may have run before.
  * Looks at the next 1,024 commands that have arrived. */

@@ -298,3 +298,17 @@ Test(admit, refusals_of_one_key_in_one_stream_name_the_same_primary)
     }
     free(refusals);
 }
+
+Test(admit, refusals_are_freed_a_minute_after_the_last_one)
+{
+    struct retry_order_refusals *refusals = NULL;
+    const struct command c = { .op = OP_DELETE, .key = SLICE("k"), .hash = 1 };
+    const struct peer_frame f = { .flags = PEER_STREAM, .origin = 1 };
+    node_id named = 0;
+
+    cr_assert(retry_order_refuse(&refusals, &f, &c, &named, 1));
+    cr_assert(retry_order_refuse(&refusals, &f, &c, &named, 30 * USEC_PER_SEC));
+    cr_assert(retry_order_follows_refusal(&refusals, &f, &c, 89 * USEC_PER_SEC));
+    cr_expect(not(retry_order_follows_refusal(&refusals, &f, &c, 90 * USEC_PER_SEC)));
+    cr_expect(zero(ptr, refusals));
+}
