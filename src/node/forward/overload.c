@@ -21,7 +21,7 @@ links_starve(const struct worker *w)
 {
     const struct link *l = w->peers->first;
 
-    while (l != NULL && !(link_is_congested(l) && !link_check_stall(l))) {
+    while (l != NULL && (!link_is_congested(l) || link_is_stalled(l))) {
         l = l->next;
     }
     return l != NULL;
