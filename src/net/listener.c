@@ -103,27 +103,6 @@ listener_set_input(struct listener *l, int bytes)
     }
 }
 
-/* False for a client on this machine, whichever of its addresses it uses. */
-static bool
-is_remote(int fd)
-{
-    union {
-        struct sockaddr any;
-        struct sockaddr_in v4;
-        struct sockaddr_in6 v6;
-    } own = { 0 }, peer = { 0 };
-    socklen_t own_len = sizeof own, peer_len = sizeof peer;
-
-    if (getsockname(fd, &own.any, &own_len) < 0 || getpeername(fd, &peer.any, &peer_len) < 0) {
-        return false;
-    }
-    if (own.any.sa_family == AF_INET6) {
-        return !IN6_ARE_ADDR_EQUAL(&own.v6.sin6_addr, &peer.v6.sin6_addr);
-    }
-    return own.v4.sin_addr.s_addr != peer.v4.sin_addr.s_addr &&
-           ntohl(peer.v4.sin_addr.s_addr) >> IN_CLASSA_NSHIFT != IN_LOOPBACKNET;
-}
-
 bool
 listener_limit_input(struct listener *l, int bytes, int fd, int fd_bytes)
 {
@@ -136,7 +115,7 @@ listener_limit_input(struct listener *l, int bytes, int fd, int fd_bytes)
     if (bytes != l->input_max) {
         listener_set_input(l, bytes);
     }
-    if (fd_bytes > 0 && is_remote(fd)) {
+    if (fd_bytes > 0) {
         return socket_size_input(fd, fd_bytes, false);
     }
     if (has_inherited) {

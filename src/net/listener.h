@@ -62,7 +62,7 @@ void listener_resume(struct listener *l);
  * After ten seconds the backlog doubles each second, up to its usual length. */
 bool listener_shed(struct listener *l, int fd);
 /* Lets later TCP clients start with a receive buffer of so many bytes, at least 16 KiB; 0: the
- * usual one.  Then gives fd, just accepted, fd_bytes, unless its client is on this machine.
+ * usual one.  Then gives fd, just accepted, fd_bytes; 0: the usual size.
  * Returns true if fd has a fixed size now, until socket_size_input(). */
 bool listener_limit_input(struct listener *l, int bytes, int fd, int fd_bytes);
 /* Gives an adopted socket this backlog, and the usual receive buffer, if a process has crashed

@@ -4,6 +4,7 @@
 #include "daemon/client/client_conn.h"
 #include "daemon/client/client_memory.h"
 #include "daemon/client/client_sweep.h"
+#include "daemon/client/sockaddr_conv.h"
 #include "daemon/client/wallclock.h"
 #include "daemon/peer/link_io.h"
 #include "daemon/peer/tls_handshakes.h"
@@ -299,11 +300,28 @@ client_hide(struct client_conn *c)
     c->hidden = true;
 }
 
+/* A row has the address of its listener, so a wildcard hides the one that the client has used. */
+static bool
+client_is_remote(const struct client_conn *c)
+{
+    struct conn_row ends = { .peer = c->row->peer, .local = c->row->local };
+    struct sockaddr_storage own;
+    socklen_t len = sizeof own;
+
+    if (!conn_is_local(&ends) && addr_is_any(&ends.local.addr) &&
+        getsockname(c->channel.fd, (struct sockaddr *)&own, &len) == 0) {
+        ends.local = sockaddr_conv_of(&own);
+    }
+    return !conn_is_local(&ends);
+}
+
 void
 client_limit_input(struct client_conn *c, const struct node *n, struct listener *l, usec_t now)
 {
+    c->row->is_remote = client_is_remote(c);
+    const struct addr *from = &c->row->peer.addr;
     int least = overload_log_input_max(n, NULL, now);
-    int own = least > 0 ? overload_log_input_max(n, &c->row->peer.addr, now) : 0;
+    int own = least > 0 && c->row->is_remote ? overload_log_input_max(n, from, now) : 0;
 
     c->has_small_input = listener_limit_input(l, least, c->channel.fd, own);
     /* A client that only writes never reads session tickets, so its close discards unsent data. */

@@ -31,6 +31,7 @@ struct conn_row {
     void            *link; /* reserved for base/row_table.h */
     int              fd;
     bool             open;
+    bool             is_remote; /* a TCP client on another machine; the acceptor sets it */
     struct conn_addr peer, local;
     _Atomic int      state;       /* enum conn_state */
     _Atomic int64_t  last_cmd;    /* usec_t */

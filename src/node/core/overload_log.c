@@ -75,7 +75,7 @@ overload_log_add_waste(const struct client *client)
 {
     struct overload_log *all = &client->worker->node->overload;
 
-    if (client->row != NULL && !client->is_datagram && !conn_is_local(client->row)) {
+    if (client->row != NULL && client->row->is_remote) {
         atomic_store(&all->wasted_at, client->worker->now);
         atomic_store(&all->wasted_by[source_of(&client->row->peer.addr)], client->worker->now);
     }

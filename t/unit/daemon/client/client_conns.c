@@ -1,9 +1,13 @@
 /*
- * client_conns.c - tests the replies to another node that wait for the worker's links.
+ * client_conns.c - tests the replies that wait for the worker's links, and remote clients.
  */
 #include "daemon/client/client_conns.h"
+#include "daemon/client/client_conn.h"
+#include "daemon/client/sockaddr_conv.h"
 #include "drive.h"
+#include "net/listener.h"
 #include "proto/peer.h"
+#include <arpa/inet.h>
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <sys/socket.h>
@@ -58,5 +62,44 @@ Test(client_conns, held_reply_is_sent_in_the_next_iteration_although_input_is_pa
     client_conns_fini(&all);
     (void)close(end[0]);
     loop_fini(&loop);
+    drive_node_fini(&n);
+}
+
+static struct conn_addr
+address(const char *ip, struct sockaddr_storage *sa)
+{
+    *sa = (struct sockaddr_storage){ .ss_family = AF_INET };
+    cr_assert(eq(int, inet_pton(AF_INET, ip, &((struct sockaddr_in *)sa)->sin_addr), 1));
+    return sockaddr_conv_of(sa);
+}
+
+/* The socket only has the address 192.0.2.1; it sends nothing. */
+Test(client_conns, client_at_an_own_address_is_not_remote_whatever_the_listener)
+{
+    static const struct {
+        const char *listener, *peer;
+        bool is_remote;
+    } rows[] = {
+        { "0.0.0.0", "192.0.2.1", false },   { "0.0.0.0", "192.0.2.2", true },
+        { "192.0.2.1", "192.0.2.1", false }, { "192.0.2.1", "192.0.2.2", true },
+        { "0.0.0.0", "127.0.0.2", false },
+    };
+    struct drive_node n;
+
+    drive_node_init(&n, (const char *const[]){ NULL });
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct sockaddr_storage sa;
+        struct conn_addr local = address(rows[i].listener, &sa), peer = address(rows[i].peer, &sa);
+        struct channel channel = channel_of(socket(AF_INET, SOCK_STREAM, 0));
+
+        (void)address("192.0.2.1", &sa);
+        cr_assert(zero(int, setsockopt(channel.fd, IPPROTO_IP, IP_FREEBIND, &(int){ 1 }, 4)));
+        cr_assert(zero(int, bind(channel.fd, (struct sockaddr *)&sa, sizeof sa)));
+        struct client_conn *c = client_new(n.node, &channel, SESSION_AUTO, &peer, &local, n.now);
+
+        client_limit_input(c, n.node, &(struct listener){ 0 }, n.now);
+        cr_expect(eq(int, c->row->is_remote, rows[i].is_remote), "row %zu", i);
+        client_free(n.node, c);
+    }
     drive_node_fini(&n);
 }
