@@ -474,6 +474,16 @@ stream_stalled_for(const struct stream *s)
     return info.tcpi_last_data_sent * USEC_PER_MSEC;
 }
 
+bool
+stream_is_losing(const struct stream *s, usec_t within)
+{
+    struct tcp_info info = { 0 };
+    socklen_t len = sizeof info;
+
+    (void)getsockopt(s->io.fd, IPPROTO_TCP, TCP_INFO, &info, &len);
+    return info.tcpi_ca_state >= TCP_CA_CWR && info.tcpi_last_ack_recv * USEC_PER_MSEC < within;
+}
+
 void
 stream_limit_unsent(struct stream *s, int bytes)
 {

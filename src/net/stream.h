@@ -112,6 +112,9 @@ void stream_kill(struct stream *s);
 void stream_abort(struct stream *s);
 /* Returns the time since the kernel last sent data to the peer; INT64_MAX if it is not TCP. */
 usec_t stream_stalled_for(const struct stream *s);
+/* True if TCP recovers from congestion, and has had an acknowledgement within that time.  A peer
+ * that is busy or paused causes no loss, and one that is cut off acknowledges nothing. */
+bool stream_is_losing(const struct stream *s, usec_t within);
 /* True during the TLS handshake. */
 bool stream_is_shaking(const struct stream *s);
 

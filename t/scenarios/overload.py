@@ -21,11 +21,11 @@ from network import Network  # noqa: E402
 from server import Conn, program_exists  # noqa: E402
 
 STORED = b"STORED\r\n"
-SLOW = "root tbf rate 40mbit burst 96kb latency 10ms"
+SLOW = "root tbf rate %dmbit burst 96kb latency 10ms"
 
 
 @contextlib.contextmanager
-def slow_cluster(*options):
+def slow_cluster(*options, mbit=40):
     """Yields three nodes, and a gateway with these options."""
     with contextlib.closing(Network(3)) as net, \
             Cluster(3, "-t", "1", hosts=net.hosts, under=[net.under(i) for i in range(3)],
@@ -34,8 +34,8 @@ def slow_cluster(*options):
             c.gateway("-t", "1", *options, host="10.77.0.100") as gateway:
         c.serves()
         for i in range(3):
-            net.shell(f"tc qdisc add dev port{i} {SLOW}")
-            net.inside(i, f"tc qdisc add dev wire{i} {SLOW}")
+            net.shell(f"tc qdisc add dev port{i} {SLOW % mbit}")
+            net.inside(i, f"tc qdisc add dev wire{i} {SLOW % mbit}")
         yield c, gateway
 
 
@@ -112,6 +112,23 @@ def clients_that_flood_a_node_get_small_buffers_until_they_stop():
         tap.ok(poll(lambda: has_wide_window(node, late)), "the connection's window grows")
         with node.conn() as conn:
             tap.ok(poll(lambda: has_wide_window(node, conn)), "so does that of a new one")
+
+
+def clients_that_flood_all_nodes_fail_no_session():
+    with slow_cluster(mbit=20) as (c, gateway), gateway.conn() as conn, \
+            contextlib.ExitStack() as stack:
+        poll(lambda: conn.set(b"lock:first", b"x") == STORED)
+        pulled = c.total("copied_records")
+        floods = [stack.enter_context(overloading.writers(c.node(i), 16, timeout=0.5))
+                  for i in range(3)]
+        tap.ok(poll(lambda: all(overloading.OVERLOADED in pages for pages in floods)),
+               "all nodes refuse writes")
+        replies = {conn.set(b"%s%d" % (prefix, n), b"x")
+                   for n in range(10) for prefix in (b"sess:", b"lock:")}
+        tap.is_(replies, {STORED}, "all sessions and locks are stored")
+        stack.close()
+        c.agree()
+        tap.is_(c.total("copied_records"), pulled, "no node compares its replicas")
 
 
 def deletes_outlast_their_connection():
@@ -208,6 +225,7 @@ if __name__ == "__main__":
     tap.run([bulk_writer_is_slowed_and_fails_no_lock,
              clients_that_give_up_are_refused_until_they_stop,
              clients_that_flood_a_node_get_small_buffers_until_they_stop,
+             clients_that_flood_all_nodes_fail_no_session,
              deletes_outlast_their_connection,
              quiet_writes_of_closed_clients_outlast_max_connections,
              stop_waits_for_quiet_writes, tls_handshakes_that_queue_lose_no_delete,

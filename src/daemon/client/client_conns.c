@@ -316,13 +316,16 @@ client_is_remote(const struct client_conn *c)
 }
 
 void
-client_limit_input(struct client_conn *c, const struct node *n, struct listener *l, usec_t now)
+client_limit_input(struct client_conn *c, struct node *n, struct listener *l, usec_t now)
 {
     c->row->is_remote = client_is_remote(c);
     const struct addr *from = &c->row->peer.addr;
     int least = overload_log_input_max(n, NULL, now);
     int own = least > 0 && c->row->is_remote ? overload_log_input_max(n, from, now) : 0;
 
+    if (own > 0) {
+        overload_log_add_reconnect(n, now);
+    }
     c->has_small_input = listener_limit_input(l, least, c->channel.fd, own);
     /* A client that only writes never reads session tickets, so its close discards unsent data. */
     if (least > 0 && c->channel.tls != NULL) {

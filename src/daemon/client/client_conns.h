@@ -77,8 +77,7 @@ struct client_conn *client_new(struct node *n, struct channel *channel,
 void client_hide(struct client_conn *c);
 /* Notes whether the client is remote, and if so, applies overload_log_input_max() until it ends.
  * Call before a worker gets it. */
-void client_limit_input(struct client_conn *c, const struct node *n, struct listener *l,
-                        usec_t now);
+void client_limit_input(struct client_conn *c, struct node *n, struct listener *l, usec_t now);
 /* Marks a data link that replaces the earlier ones of the same remote worker.  They are reset, so
  * that frames which a relay still holds are never executed.  Call before a worker gets it. */
 void client_set_source(struct client_conn *c, node_id node, uint64_t nonce, uint16_t worker);

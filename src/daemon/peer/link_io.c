@@ -14,6 +14,7 @@
 
 #define WAIT_MIN       USEC_PER_MSEC
 #define EVIDENCE_EVERY (100 * USEC_PER_MSEC)
+#define LOSS_RENEWAL   (LINK_CONGESTED_FOR - USEC_PER_SEC)
 #define ROUNDS_MAX     4 /* of links_exchange() per loop iteration */
 
 /* The connection of one link. */
@@ -534,6 +535,11 @@ links_give_evidence(struct link_io *all, struct peers *p, usec_t now)
     enum member_evidence what;
 
     all->evidence_at = now + EVIDENCE_EVERY;
+    for (const struct wire *w = all->first; w && p->lossy_until - now < LOSS_RENEWAL; w = w->next) {
+        if (link_lag(w->link, now) >= LINK_LAG && stream_is_losing(&w->stream, LINK_LAG)) {
+            p->lossy_until = now + LINK_CONGESTED_FOR;
+        }
+    }
     while (peers_next_evidence(p, now, &id, &what)) {
         if (all->config.evidence != NULL) {
             all->config.evidence(all->config.arg, id, what);

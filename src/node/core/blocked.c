@@ -97,8 +97,7 @@ blocked_end_all(struct worker *w, enum blocked_reason reason)
 
 /* Rotates the queue once, so that each removal is from its front. */
 void
-blocked_end_if(struct worker *w, enum blocked_reason reason,
-               bool (*is_over)(const struct client *client))
+blocked_end_if(struct worker *w, enum blocked_reason reason, bool (*is_over)(struct client *client))
 {
     struct blocked_queue *q = &w->queues.blocked[reason];
     const struct client *last = q->last;

@@ -23,7 +23,7 @@ void blocked_end(struct client *client);
 void blocked_end_all(struct worker *w, enum blocked_reason reason);
 /* The same for those that pass the test. */
 void blocked_end_if(struct worker *w, enum blocked_reason reason,
-                    bool (*is_over)(const struct client *client));
+                    bool (*is_over)(struct client *client));
 
 /* Queues a client for the driver, because it has new replies or may continue. May be repeated. */
 void blocked_wake(struct client *client);

@@ -169,6 +169,15 @@ group_of(struct fair_queues *q, struct flow_window *f, uint32_t tenant)
     return g;
 }
 
+void
+fair_queue_note_wait(struct client *client, bool may_refuse)
+{
+    if (client->behind_since == 0) {
+        client->behind_since = now_ms(client->worker) & MS_MASK;
+    }
+    client->waits_quietly = !may_refuse;
+}
+
 bool
 fair_queue_wait(struct client *client, struct flow_window *f, bool may_refuse)
 {
@@ -184,10 +193,7 @@ fair_queue_wait(struct client *client, struct flow_window *f, bool may_refuse)
     *(g->first != NULL ? &g->last->next : &g->first) = x;
     g->last = x;
     f->waiters++;
-    if (client->behind_since == 0) {
-        client->behind_since = now_ms(w) & MS_MASK;
-    }
-    client->waits_quietly = !may_refuse;
+    fair_queue_note_wait(client, may_refuse);
     blocked_begin(client, BLOCKED_TURN);
     return true;
 }

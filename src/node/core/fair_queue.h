@@ -30,6 +30,8 @@ bool fair_queue_refuses(const struct client *client);
 /* Blocks the running client until its turn. may_refuse: also until it is refused. Returns false if
  * out of memory. */
 bool fair_queue_wait(struct client *client, struct flow_window *f, bool may_refuse);
+/* Notes that the client is behind, for a wait outside these queues. */
+void fair_queue_note_wait(struct client *client, bool may_refuse);
 
 /* Ends the current turn, and wakes the next client that has room. Returns false if there is none.
  * The client must run before the next call. */

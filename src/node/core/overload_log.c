@@ -10,6 +10,7 @@
 #define INPUT_HOLD    (8 * USEC_PER_SEC)
 #define INPUT_STEP    (2 * USEC_PER_SEC)
 #define INPUT_STEPS   5
+#define RECONNECT_GAP (125 * USEC_PER_MSEC)
 
 static uint64_t
 client_hash(const struct conn_row *row)
@@ -88,6 +89,21 @@ overload_log_input_max(const struct node *n, const struct addr *from, usec_t now
     usec_t steps = now - at > INPUT_HOLD ? (now - at - INPUT_HOLD) / INPUT_STEP : 0;
 
     return at != 0 && steps < INPUT_STEPS ? INPUT_MIN << steps : 0;
+}
+
+/* A leaky bucket of two seconds. */
+void
+overload_log_add_reconnect(struct node *n, usec_t now)
+{
+    usec_t until = n->overload.reconnects_until > now ? n->overload.reconnects_until : now;
+
+    n->overload.reconnects_until = until - now < 2 * USEC_PER_SEC ? until + RECONNECT_GAP : until;
+}
+
+bool
+overload_log_has_reconnects(const struct node *n, usec_t now)
+{
+    return n->overload.reconnects_until - now > USEC_PER_SEC;
 }
 
 void

@@ -15,7 +15,7 @@
 void overload_log_add(const struct client *client, uint32_t bytes, node_id node, bool is_replica,
                       bool is_refused);
 
-/* Notes that the value of the client's command has arrived in vain. */
+/* Notes that the value of the client's command has arrived in vain, or too early for the links. */
 void overload_log_add_waste(const struct client *client);
 
 /*
@@ -27,6 +27,12 @@ void overload_log_add_waste(const struct client *client);
  * ten seconds after such a value. Then it doubles step by step, until values are wasted again.
  */
 int overload_log_input_max(const struct node *n, const struct addr *from, usec_t now);
+
+/* Notes a new connection that has such a limit. The main thread. */
+void overload_log_add_reconnect(struct node *n, usec_t now);
+/* True if there are more than eight a second. Only that shows that clients give up while they are
+ * not read, because a close waits behind the unsent values. */
+bool overload_log_has_reconnects(const struct node *n, usec_t now);
 
 /* Notes that new clients come faster than they can be served. Any thread. */
 void overload_log_add_storm(struct node *n, usec_t now);

@@ -58,6 +58,7 @@ struct overload_log {
     _Atomic usec_t storm_until;                 /* see overload_log_add_storm() */
     _Atomic usec_t wasted_at;                   /* see overload_log_add_waste() */
     _Atomic usec_t wasted_by[OVERLOAD_SOURCES]; /* the same, by a hash of the address */
+    _Atomic usec_t reconnects_until;            /* see overload_log_add_reconnect() */
     _Atomic int64_t served[FAIR_QUEUE_SHARES];  /* bytes of a tenant, at all full windows */
     _Atomic int64_t most_served;
 };

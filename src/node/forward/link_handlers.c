@@ -6,6 +6,7 @@
 #include "node/forward/forward_retry.h"
 #include "node/forward/gateway_server.h"
 #include "node/forward/near_wait.h"
+#include "node/forward/overload.h"
 #include "node/peer/link_gateway.h"
 #include "node/peer/link_ping.h"
 #include "node/replication/copies/copy_fetch.h"
@@ -206,6 +207,7 @@ on_peers_tick(struct peers *p, usec_t now)
         }
         return; /* it has no records */
     }
+    overload_step(w);
     gateway_server_step(p);
     resync_run(p, now);
     copy_fetch_run(p, now);

@@ -27,7 +27,7 @@ near_wait_begin(struct client *d, uint64_t claim)
 }
 
 static bool
-wait_is_over(const struct client *d)
+wait_is_over(struct client *d)
 {
     const struct worker *w = d->worker;
 

@@ -1,4 +1,5 @@
 #include "node/forward/overload.h"
+#include "node/core/conn_table.h"
 #include "node/core/fair_queue.h"
 #include "node/core/overload_log.h"
 #include "node/peer/frame_iter.h"
@@ -6,6 +7,9 @@
 #include "node/wal/wal_wait.h"
 
 #define KEEP_MAX (50 * USEC_PER_SEC) /* with PEER_KEPT_MS, the age that a frame can state */
+
+#define BULK_MIN     4096u /* bytes of a value */
+#define REFUSAL_WAIT (500 * USEC_PER_MSEC)
 
 /* A Redis transaction, or a negative expiry time, may delete the key too. */
 bool
@@ -25,6 +29,73 @@ links_starve(const struct worker *w)
         l = l->next;
     }
     return l != NULL;
+}
+
+/* True for a write that must leave a lossy network to the links. */
+static bool
+write_gives_way(const struct client *client, const struct command *c, unsigned kind)
+{
+    return client->row != NULL && client->row->is_remote && c->has_value &&
+           (kind & FLOW_WINDOW_AWAITED) == 0 && overload_may_refuse(c) &&
+           (c->value_len >= BULK_MIN || client->behind_since != 0 || client_owes(client));
+}
+
+/* Returns a link whose copies lag too much for such a write, or NULL. */
+static const struct link *
+find_lagging(const struct client *client)
+{
+    const struct worker *w = client->worker;
+    bool is_suspect = overload_log_input_max(w->node, &client->row->peer.addr, w->now) > 0;
+
+    for (unsigned i = 0; i < w->peers->at_count; i++) {
+        const struct link *l = w->peers->at[i];
+
+        if (l != NULL && !w->view->node[i].is_demoted &&
+            link_lag(l, w->now) >= (is_suspect ? LINK_LAG : LINK_LATE) &&
+            (is_suspect || l->copies.flight >= FLOW_WINDOW_MIN)) {
+            return l;
+        }
+    }
+    return NULL;
+}
+
+static bool
+client_waits_for_network(struct client *client, uint32_t bytes)
+{
+    struct worker *w = client->worker;
+    const struct link *l = client->is_overdue ? NULL : find_lagging(client);
+
+    if (l != NULL) {
+        metric_add(&w->metrics, M_OVERLOAD_WAITS, 1);
+        overload_log_add(client, bytes, l->node, true, false);
+        overload_log_add_waste(client);
+        fair_queue_note_wait(client, true);
+        client->active = w->now;
+        blocked_begin(client, BLOCKED_NETWORK);
+        peers_look_soon(w->peers);
+    }
+    return l != NULL;
+}
+
+static bool
+network_wait_is_over(struct client *client)
+{
+    const struct worker *w = client->worker;
+    bool gives_up = overload_log_has_reconnects(w->node, w->now);
+
+    client->is_overdue = w->now - client->active >= (gives_up ? REFUSAL_WAIT : link_timeout(w)) ||
+                         client->is_gone || w->buffers.level >= BUFFER_CRITICAL;
+    return client->is_overdue || (!gives_up && find_lagging(client) == NULL);
+}
+
+void
+overload_step(struct worker *w)
+{
+    blocked_end_if(w, BLOCKED_NETWORK, network_wait_is_over);
+    if (worker_first_blocked(w, BLOCKED_NETWORK) != NULL) {
+        atomic_store_explicit(&w->node->overload.waited_at, w->now, memory_order_relaxed);
+        peers_look_soon(w->peers);
+    }
 }
 
 enum overload_verdict
@@ -47,7 +118,12 @@ overload_admit(struct client *client, const struct command *c, uint16_t node)
     if (__builtin_expect(is_short, 0)) {
         flow_window_shrink(f);
     }
-    if (fair_queue_admit(client, f, charge.bytes)) {
+    bool gives_way = w->now < w->peers->lossy_until && write_gives_way(client, c, charge.kind);
+
+    if (gives_way && client_waits_for_network(client, charge.bytes)) {
+        return OVERLOAD_WAIT;
+    }
+    if (!(gives_way && client->is_overdue) && fair_queue_admit(client, f, charge.bytes)) {
         if (client->behind_since != 0 && l != NULL && fair_queue_is_late(client, f)) {
             overload_log_add(client, charge.bytes, l->node, false, false);
         }

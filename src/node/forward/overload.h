@@ -6,6 +6,11 @@
  * to a write at level one while the copies for a replica fill their window (replica_wait.h). So
  * pressure reaches the client that causes it, through any number of gateways.
  *
+ * Clients on other machines share the network with the links, and many connections take nearly all
+ * of it from a few. So their bulk writes at level one are not read on while copies lag and packets
+ * are lost. If the clients keep reconnecting, such a write is refused, but only after half a
+ * second: an early error would just make room for the next value.
+ *
  * A refused command is not executed. A delete, and a write without a reply, are never
  * refused: the client would leave an outdated value behind. On a congested link (link.h) they
  * also outlast timeouts, an open circuit breaker and reconnects.
@@ -32,6 +37,8 @@ bool overload_may_refuse(const struct command *c);
 
 /* Call last before a client's command with a key runs here, or is forwarded to that node. */
 enum overload_verdict overload_admit(struct client *client, const struct command *c, uint16_t node);
+/* Wakes the clients that need no longer wait for the network. Call it at each tick. */
+void overload_step(struct worker *w);
 
 /* True if the command is to be queued on a link that admits no others. */
 bool overload_keeps(const struct link *l, const struct command *c);

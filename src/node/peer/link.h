@@ -41,6 +41,7 @@
 #define LINK_SILENCE    (100 * USEC_PER_MSEC) /* without input while replies are due: report it */
 #define LINK_STALL      (400 * USEC_PER_MSEC) /* without progress: a pause or fault, no overload */
 #define LINK_LATE       (200 * USEC_PER_MSEC) /* TCP's shortest retransmission timeout */
+#define LINK_LAG        (50 * USEC_PER_MSEC)  /* of copies, beyond their shortest delay */
 #define LINK_CONGESTED_FOR (10 * USEC_PER_SEC)
 
 struct held_wait;
@@ -291,6 +292,12 @@ link_note_delay(struct link *l, usec_t since, usec_t heard)
  * mean overload, because a node that is dead, frozen or cut off does not answer at all. */
 bool link_is_congested(const struct link *l);
 
+/* Returns how long its oldest copy is overdue; 0 or less if none is. */
+static inline usec_t
+link_lag(const struct link *l, usec_t now)
+{
+    return l->state == LINK_UP && l->oldest ? now - l->oldest->sent_at - l->copies.least : 0;
+}
 /* True if writes at level one are to slow down for the link's node, n. They do not for one that
  * stands still, is unreachable or is demoted. */
 bool link_sets_pace(const struct link *l, const struct view_node *n);

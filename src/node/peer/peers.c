@@ -417,7 +417,7 @@ peers_look_soon(struct peers *p)
 bool
 peers_are_behind(const struct peers *p)
 {
-    bool is_behind = p->worker->fair.first != NULL;
+    bool is_behind = p->worker->fair.first || worker_first_blocked(p->worker, BLOCKED_NETWORK);
 
     for (const struct link *l = p->first; l; l = l->next) {
         for (const struct request *r = l->first; r && !is_behind; r = r->next) {

@@ -124,6 +124,7 @@ struct peers {
     usec_t            kept_until;    /* it looks for questions of copy_keep.h often until then */
     struct flow_window own[FLOW_WINDOW_CLASSES]; /* of the replies that wait for replicas */
     usec_t            crowded_at;    /* when a copy last found link_is_crowded() */
+    usec_t            lossy_until;   /* a link with late copies has lately lost packets */
     usec_t            expired_at;    /* the last fair_queue_expire() */
     struct sendq_pool pool;
     char             *rx;          /* WORKER_RX_BYTES: receive buffer shared by the links */

@@ -2,6 +2,7 @@
  * overload.c - tests which clients wait, go first or are refused while a node is behind.
  */
 #include "mesh.h"
+#include "node/core/conn_table.h"
 #include "node/core/overload_log.h"
 #include "node/core/tenant.h"
 #include "node/replication/request_dedup.h"
@@ -385,6 +386,75 @@ Test(overload, receive_buffers_regrow_after_the_last_wasted_value)
         cr_expect(eq(int, overload_log_input_max(n, NULL, 1 + rows[i].seconds * USEC_PER_SEC),
                      rows[i].bytes));
     }
+}
+
+/* Puts the client "other" on another machine, and lets the copies of node 0 lag. */
+static void
+lag(bool is_lossy)
+{
+    static struct conn_row far = { .peer = { .kind = CONN_TCP }, .is_remote = true };
+
+    begin("replicas=2");
+    other.session->client_state.row = &far;
+    mesh.deaf[0][1] = true;
+    for (unsigned i = 0; i < 10; i++) {
+        SAY(&bulk, "set %s 0 0 %d\r\n%*d\r\n", local, VALUE, VALUE, 1);
+    }
+    mesh_wait(&mesh, LINK_LATE + LINK_LAG);
+    mesh.node[0].worker->peers->lossy_until = is_lossy ? INT64_MAX : 0;
+}
+
+static void
+write_long_value(struct drive *d)
+{
+    SAY(d, "set %s 0 0 %d\r\n%*d\r\n", local, 2 * VALUE, 2 * VALUE, 1);
+}
+
+Test(overload, remote_bulk_write_waits_while_copies_lag_on_a_lossy_network)
+{
+    lag(true);
+    write_long_value(&other);
+    cr_expect(overload_log_input_max(mesh.node[0].node, NULL, mesh.node[0].now) > 0);
+    for (unsigned i = 0; i < 6; i++) {
+        mesh_wait(&mesh, 100 * USEC_PER_MSEC);
+    }
+    cr_expect(waits(&other), "although the link counts as stalled");
+    cr_expect(session_any_is_behind(mesh.node[0].worker), "a stop waits for it");
+    release();
+    mesh_wait(&mesh, 20 * USEC_PER_MSEC);
+    cr_expect(has_got(&other, "STORED\r\n"));
+}
+
+Test(overload, remote_bulk_write_does_not_wait_for_copies_without_packet_loss)
+{
+    lag(false);
+    write_long_value(&other);
+    cr_expect(has_got(&other, "STORED\r\n"));
+}
+
+Test(overload, local_short_and_awaited_writes_do_not_wait_for_the_network)
+{
+    lag(true);
+    write_long_value(&crowd[1]);
+    cr_expect(has_got(&crowd[1], "STORED\r\n"));
+    SAY(&other, "set %s 0 0 1\r\nx\r\n", local);
+    cr_expect(has_got(&other, "STORED\r\n"));
+    SAY(&other, "set %s 0 0 %d\r\n%*d\r\n", session, 2 * VALUE, 2 * VALUE, 1);
+    cr_expect(not(waits(&other)));
+}
+
+Test(overload, bulk_write_among_reconnects_is_refused_late_and_a_delete_behind_it_runs)
+{
+    lag(true);
+    SAY(&other, "set %s 0 0 %d\r\n%*d\r\ndelete %s\r\n", local, 2 * VALUE, 2 * VALUE, 1, local);
+    for (unsigned i = 0; i < 16; i++) {
+        overload_log_add_reconnect(mesh.node[0].node, mesh.node[0].now);
+    }
+    release();
+    mesh_wait(&mesh, 300 * USEC_PER_MSEC);
+    cr_expect(waits(&other), "its client has probably gone");
+    mesh_wait(&mesh, 300 * USEC_PER_MSEC);
+    cr_expect(has_got(&other, OVERLOADED "DELETED\r\n"));
 }
 
 Test(overload, refused_delete_is_kept_as_long_as_the_rest_of_its_stream)
