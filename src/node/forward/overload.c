@@ -19,16 +19,16 @@ overload_may_refuse(const struct command *c)
                                       c->op == OP_TRANSACT || c->exptime < 0);
 }
 
-/* True if a link is congested and moves. One that stands still is no sign of overload. */
-static bool
-links_starve(const struct worker *w)
+/* Notes a refused value if a link is congested and moves, and also the stalls that it finds. */
+static void
+note_waste(const struct client *client)
 {
-    const struct link *l = w->peers->first;
-
-    while (l != NULL && (!link_is_congested(l) || link_is_stalled(l))) {
-        l = l->next;
+    for (const struct link *l = client->worker->peers->first; l != NULL; l = l->next) {
+        if (link_is_congested(l) && !link_check_stall(l)) {
+            overload_log_add_waste(client);
+            return;
+        }
     }
-    return l != NULL;
 }
 
 /* True for a write that must leave a lossy network to the links. */
@@ -133,8 +133,8 @@ overload_admit(struct client *client, const struct command *c, uint16_t node)
     if (overload_may_refuse(c) && fair_queue_refuses(client)) {
         metric_add(&w->metrics, M_OVERLOAD_REFUSED, 1);
         overload_log_add(client, charge.bytes, l != NULL ? l->node : 0, l == NULL, true);
-        if (c->has_value && links_starve(w)) {
-            overload_log_add_waste(client);
+        if (c->has_value) {
+            note_waste(client);
         }
         return OVERLOAD_REFUSE;
     }

@@ -92,16 +92,10 @@ link_is_slow(const struct link *l)
 }
 
 bool
-link_is_stalled(const struct link *l)
-{
-    return l->first && l->peers->worker->now - l->moved_at >= LINK_STALL;
-}
-
-bool
 link_check_stall(const struct link *l)
 {
     struct worker *w = l->peers->worker;
-    bool is_stalled = link_is_stalled(l);
+    bool is_stalled = l->first && w->now - l->moved_at >= LINK_STALL;
 
     w->fair.stalled_at = is_stalled ? w->now : w->fair.stalled_at;
     return is_stalled;

@@ -301,9 +301,7 @@ link_lag(const struct link *l, usec_t now)
 /* True if writes at level one are to slow down for the link's node, n. They do not for one that
  * stands still, is unreachable or is demoted. */
 bool link_sets_pace(const struct link *l, const struct view_node *n);
-/* True if replies are due, and nothing has moved for LINK_STALL. */
-bool link_is_stalled(const struct link *l);
-/* The same, and notes it for fair_queue.h. */
+/* True if replies are due, and nothing has moved for LINK_STALL. Notes that for fair_queue.h. */
 bool link_check_stall(const struct link *l);
 
 /* Counts a command or record of the request in its link's window, until it is answered. */
