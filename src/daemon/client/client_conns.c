@@ -300,28 +300,20 @@ client_hide(struct client_conn *c)
     c->hidden = true;
 }
 
-/* A row has the address of its listener, so a wildcard hides the one that the client has used. */
-static bool
-client_is_remote(const struct client_conn *c)
-{
-    struct conn_row ends = { .peer = c->row->peer, .local = c->row->local };
-    struct sockaddr_storage own;
-    socklen_t len = sizeof own;
-
-    if (!conn_is_local(&ends) && addr_is_any(&ends.local.addr) &&
-        getsockname(c->channel.fd, (struct sockaddr *)&own, &len) == 0) {
-        ends.local = sockaddr_conv_of(&own);
-    }
-    return !conn_is_local(&ends);
-}
-
 void
 client_limit_input(struct client_conn *c, struct node *n, struct listener *l, usec_t now)
 {
-    c->row->is_remote = client_is_remote(c);
-    const struct addr *from = &c->row->peer.addr;
+    struct conn_row ends = { .peer = c->row->peer, .local = c->row->local };
+    struct sockaddr_storage sa;
+
+    /* A row has the address of its listener, and a wildcard hides the one that the client used. */
+    if (!conn_is_local(&ends) && addr_is_any(&ends.local.addr) &&
+        getsockname(c->channel.fd, (struct sockaddr *)&sa, &(socklen_t){ sizeof sa }) == 0) {
+        ends.local = sockaddr_conv_of(&sa);
+    }
+    c->row->is_remote = !conn_is_local(&ends);
     int least = overload_log_input_max(n, NULL, now);
-    int own = least > 0 && c->row->is_remote ? overload_log_input_max(n, from, now) : 0;
+    int own = least > 0 && c->row->is_remote ? overload_log_input_max(n, &ends.peer.addr, now) : 0;
 
     if (own > 0) {
         overload_log_add_reconnect(n, now);

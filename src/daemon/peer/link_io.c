@@ -14,7 +14,6 @@
 
 #define WAIT_MIN       USEC_PER_MSEC
 #define EVIDENCE_EVERY (100 * USEC_PER_MSEC)
-#define LOSS_RENEWAL   (LINK_CONGESTED_FOR - USEC_PER_SEC)
 #define ROUNDS_MAX     4 /* of links_exchange() per loop iteration */
 
 /* The connection of one link. */
@@ -535,7 +534,7 @@ links_give_evidence(struct link_io *all, struct peers *p, usec_t now)
     enum member_evidence what;
 
     all->evidence_at = now + EVIDENCE_EVERY;
-    for (const struct wire *w = all->first; w && p->lossy_until - now < LOSS_RENEWAL; w = w->next) {
+    for (const struct wire *w = all->first; w != NULL; w = w->next) {
         if (link_lag(w->link, now) >= LINK_LAG && stream_is_losing(&w->stream, LINK_LAG)) {
             p->lossy_until = now + LINK_CONGESTED_FOR;
         }

@@ -13,7 +13,7 @@ enum __attribute__((packed)) blocked_reason {
     BLOCKED_VIEW,        /* a ring barrier or a lease: peers_tick() */
     BLOCKED_TURN,        /* room in a window: fair_queue_wake_next() */
     BLOCKED_LINK,        /* of a peer: room for copies in a link's queue: peers_tick() */
-    BLOCKED_NETWORK,     /* copies that lag on a full network: overload_step() */
+    BLOCKED_NETWORK,     /* copies that lag on a full network: peers_tick() */
     BLOCKED_WAL,         /* room in the log buffer: wal_wait_poll() */
     BLOCKED_LOGIN,       /* the external user database: login_poll() */
     BLOCKED_BUFFER,      /* memory for the rest of a long request: session_memory_poll() */

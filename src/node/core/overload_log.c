@@ -91,19 +91,12 @@ overload_log_input_max(const struct node *n, const struct addr *from, usec_t now
     return at != 0 && steps < INPUT_STEPS ? INPUT_MIN << steps : 0;
 }
 
-/* A leaky bucket of two seconds. */
 void
 overload_log_add_reconnect(struct node *n, usec_t now)
 {
     usec_t until = n->overload.reconnects_until > now ? n->overload.reconnects_until : now;
 
     n->overload.reconnects_until = until - now < 2 * USEC_PER_SEC ? until + RECONNECT_GAP : until;
-}
-
-bool
-overload_log_has_reconnects(const struct node *n, usec_t now)
-{
-    return n->overload.reconnects_until - now > USEC_PER_SEC;
 }
 
 void

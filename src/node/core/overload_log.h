@@ -28,12 +28,9 @@ void overload_log_add_waste(const struct client *client);
  */
 int overload_log_input_max(const struct node *n, const struct addr *from, usec_t now);
 
-/* Notes a new connection that has such a limit. The main thread. */
+/* Notes a new connection with such a limit. More than eight a second keep reconnects_until over a
+ * second ahead. Only that shows that blocked clients give up. The main thread. */
 void overload_log_add_reconnect(struct node *n, usec_t now);
-/* True if there are more than eight a second. Only that shows that clients give up while they are
- * not read, because a close waits behind the unsent values. */
-bool overload_log_has_reconnects(const struct node *n, usec_t now);
-
 /* Notes that new clients come faster than they can be served. Any thread. */
 void overload_log_add_storm(struct node *n, usec_t now);
 

@@ -207,7 +207,7 @@ on_peers_tick(struct peers *p, usec_t now)
         }
         return; /* it has no records */
     }
-    overload_step(w);
+    blocked_end_if(w, BLOCKED_NETWORK, overload_network_wait_is_over);
     gateway_server_step(p);
     resync_run(p, now);
     copy_fetch_run(p, now);

@@ -6,9 +6,8 @@
 #include "node/peer/peers.h"
 #include "node/wal/wal_wait.h"
 
-#define KEEP_MAX (50 * USEC_PER_SEC) /* with PEER_KEPT_MS, the age that a frame can state */
-
-#define BULK_MIN     4096u /* bytes of a value */
+#define KEEP_MAX     (50 * USEC_PER_SEC) /* with PEER_KEPT_MS, the age that a frame can state */
+#define BULK_MIN     4096u               /* bytes of a value */
 #define REFUSAL_WAIT (500 * USEC_PER_MSEC)
 
 /* A Redis transaction, or a negative expiry time, may delete the key too. */
@@ -31,16 +30,7 @@ note_waste(const struct client *client)
     }
 }
 
-/* True for a write that must leave a lossy network to the links. */
-static bool
-write_gives_way(const struct client *client, const struct command *c, unsigned kind)
-{
-    return client->row != NULL && client->row->is_remote && c->has_value &&
-           (kind & FLOW_WINDOW_AWAITED) == 0 && overload_may_refuse(c) &&
-           (c->value_len >= BULK_MIN || client->behind_since != 0 || client_owes(client));
-}
-
-/* Returns a link whose copies lag too much for such a write, or NULL. */
+/* Returns a link whose copies lag too much for a bulk write of the client, or NULL. */
 static const struct link *
 find_lagging(const struct client *client)
 {
@@ -77,25 +67,15 @@ client_waits_for_network(struct client *client, uint32_t bytes)
     return l != NULL;
 }
 
-static bool
-network_wait_is_over(struct client *client)
+bool
+overload_network_wait_is_over(struct client *client)
 {
     const struct worker *w = client->worker;
-    bool gives_up = overload_log_has_reconnects(w->node, w->now);
+    bool gives_up = w->node->overload.reconnects_until - w->now > USEC_PER_SEC;
 
     client->is_overdue = w->now - client->active >= (gives_up ? REFUSAL_WAIT : link_timeout(w)) ||
                          client->is_gone || w->buffers.level >= BUFFER_CRITICAL;
     return client->is_overdue || (!gives_up && find_lagging(client) == NULL);
-}
-
-void
-overload_step(struct worker *w)
-{
-    blocked_end_if(w, BLOCKED_NETWORK, network_wait_is_over);
-    if (worker_first_blocked(w, BLOCKED_NETWORK) != NULL) {
-        atomic_store_explicit(&w->node->overload.waited_at, w->now, memory_order_relaxed);
-        peers_look_soon(w->peers);
-    }
 }
 
 enum overload_verdict
@@ -118,7 +98,10 @@ overload_admit(struct client *client, const struct command *c, uint16_t node)
     if (__builtin_expect(is_short, 0)) {
         flow_window_shrink(f);
     }
-    bool gives_way = w->now < w->peers->lossy_until && write_gives_way(client, c, charge.kind);
+    bool gives_way = w->now < w->peers->lossy_until && client->row && client->row->is_remote &&
+                     c->has_value && !(charge.kind & FLOW_WINDOW_AWAITED) &&
+                     (c->value_len >= BULK_MIN || client->behind_since || client_owes(client)) &&
+                     overload_may_refuse(c);
 
     if (gives_way && client_waits_for_network(client, charge.bytes)) {
         return OVERLOAD_WAIT;

@@ -6,10 +6,9 @@
  * to a write at level one while the copies for a replica fill their window (replica_wait.h). So
  * pressure reaches the client that causes it, through any number of gateways.
  *
- * Clients on other machines share the network with the links, and many connections take nearly all
- * of it from a few. So their bulk writes at level one are not read on while copies lag and packets
- * are lost. If the clients keep reconnecting, such a write is refused, but only after half a
- * second: an early error would just make room for the next value.
+ * Many remote clients can take the network from the few links. So their bulk writes at level one
+ * wait while copies lag and packets are lost. If the clients keep reconnecting, such a write is
+ * refused, but only after half a second: an early error would make room for the next value.
  *
  * A refused command is not executed. A delete, and a write without a reply, are never
  * refused: the client would leave an outdated value behind. On a congested link (link.h) they
@@ -37,8 +36,8 @@ bool overload_may_refuse(const struct command *c);
 
 /* Call last before a client's command with a key runs here, or is forwarded to that node. */
 enum overload_verdict overload_admit(struct client *client, const struct command *c, uint16_t node);
-/* Wakes the clients that need no longer wait for the network. Call it at each tick. */
-void overload_step(struct worker *w);
+/* For blocked_end_if() of BLOCKED_NETWORK. Marks the client if its write is to be refused. */
+bool overload_network_wait_is_over(struct client *client);
 
 /* True if the command is to be queued on a link that admits no others. */
 bool overload_keeps(const struct link *l, const struct command *c);

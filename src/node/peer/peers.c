@@ -433,15 +433,16 @@ turns_step(struct peers *p, usec_t now)
 {
     struct worker *w = p->worker;
     bool is_stalled = now - w->fair.stalled_at <= LINK_SILENCE;
+    bool has_waiters = w->fair.first || worker_first_blocked(w, BLOCKED_NETWORK);
 
     blocked_end_all(w, BLOCKED_LINK);
-    if (w->fair.first && now - p->expired_at >= TURNS_LOOK) {
+    if (has_waiters && now - p->expired_at >= TURNS_LOOK) {
         p->expired_at = now;
         atomic_store_explicit(&w->node->overload.waited_at, now, memory_order_relaxed);
         fair_queue_expire(w, is_stalled ? SETTINGS_LIVE(w->node->settings->cluster.peer_timeout)
                                         : link_timeout(w));
     }
-    if (w->fair.first) {
+    if (has_waiters) {
         peers_look_soon(p);
     }
 }
