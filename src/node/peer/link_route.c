@@ -384,7 +384,9 @@ report_step(struct link *l, usec_t now)
         r->waits_since = 0;
         return;
     }
+    /* A flood of reconnects starves working links too, and a failover would lose writes. */
     if (r->waits_since == 0 || r->run != n->info.nonce ||
+        l->peers->worker->node->overload.reconnects_until - now > USEC_PER_SEC ||
         r->waits_since < peers_awake_since(l->peers, now)) {
         r->waits_since = now;
         r->run = n->info.nonce;

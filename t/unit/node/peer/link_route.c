@@ -256,6 +256,14 @@ Test(link_route, peer_without_any_route_is_reported_until_it_answers)
     cr_expect(eq(str, reports(2), "oo"));
 }
 
+Test(link_route, silence_during_a_flood_of_reconnects_is_not_held_against_the_peer)
+{
+    l->peers->worker->node->overload.reconnects_until = INT64_MAX;
+    cr_expect(eq(str, reports(7), "......."));
+    l->peers->worker->node->overload.reconnects_until = 0;
+    cr_expect(eq(str, reports(7), "....xxx"));
+}
+
 Test(link_route, pause_of_this_worker_is_not_held_against_the_peer)
 {
     cr_assert(eq(str, dial(1), "d"));
