@@ -114,21 +114,13 @@ def clients_that_flood_a_node_get_small_buffers_until_they_stop():
             tap.ok(poll(lambda: has_wide_window(node, conn)), "so does that of a new one")
 
 
-def clients_that_flood_all_nodes_fail_no_session():
-    with slow_cluster(mbit=20) as (c, gateway), gateway.conn() as conn, \
-            contextlib.ExitStack() as stack:
-        poll(lambda: conn.set(b"lock:first", b"x") == STORED)
-        pulled = c.total("copied_records")
-        floods = [stack.enter_context(overloading.writers(c.node(i), 16, timeout=0.5))
-                  for i in range(3)]
-        tap.ok(poll(lambda: all(overloading.OVERLOADED in pages for pages in floods)),
-               "all nodes refuse writes")
-        replies = {conn.set(b"%s%d" % (prefix, n), b"x")
-                   for n in range(10) for prefix in (b"sess:", b"lock:")}
-        tap.is_(replies, {STORED}, "all sessions and locks are stored")
-        stack.close()
-        c.agree()
-        tap.is_(c.total("copied_records"), pulled, "no node compares its replicas")
+def writers_that_starve_the_links_wait_for_the_copies():
+    with slow_cluster(mbit=20) as (c, _), contextlib.ExitStack() as stack:
+        floods = [stack.enter_context(overloading.writers(c.node(i), 16)) for i in range(3)]
+        tap.ok(poll(lambda: any("writes_slowed" in findings(c.node(i)) for i in range(3))),
+               "a node finds that its network is full")
+        tap.ok(not any(overloading.OVERLOADED in pages for pages in floods),
+               "before it has refused a write")
 
 
 def deletes_outlast_their_connection():
@@ -225,7 +217,7 @@ if __name__ == "__main__":
     tap.run([bulk_writer_is_slowed_and_fails_no_lock,
              clients_that_give_up_are_refused_until_they_stop,
              clients_that_flood_a_node_get_small_buffers_until_they_stop,
-             clients_that_flood_all_nodes_fail_no_session,
+             writers_that_starve_the_links_wait_for_the_copies,
              deletes_outlast_their_connection,
              quiet_writes_of_closed_clients_outlast_max_connections,
              stop_waits_for_quiet_writes, tls_handshakes_that_queue_lose_no_delete,

@@ -30,7 +30,7 @@ note_waste(const struct client *client)
     }
 }
 
-/* Returns a link whose copies lag too much for a bulk write of the client, or NULL. */
+/* Returns a link with copies that lag too much for a bulk write of the client, or NULL. */
 static const struct link *
 find_lagging(const struct client *client)
 {
