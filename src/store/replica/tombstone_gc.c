@@ -12,6 +12,7 @@
  */
 #include "store/flash/stub_layout.h"
 #include "store/store_impl.h"
+#include "store/touch_rank.h"
 
 #include <assert.h>
 
@@ -172,6 +173,16 @@ store_knows_newer(struct store *s, uint64_t hash, const struct store_record *rec
     uint64_t removed = removals_find(&s->removals, record->key, hash).exact.version;
 
     return removed > record->version && removed < record->as_of;
+}
+
+bool
+store_knows_later_touch(struct store *s, const struct store_record *record, int64_t since_ms)
+{
+    struct removal_note note =
+        removals_find(&s->removals, record->key, store_hash(record->key)).exact;
+
+    return note.version == record->version && note.touches > record->touches &&
+           touch_latest(note.version, note.touches) / USEC_PER_MSEC >= since_ms;
 }
 
 /* -- notes for other nodes and later runs ------------------------------------------------------ */

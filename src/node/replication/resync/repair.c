@@ -286,8 +286,9 @@ repair_flush(struct worker *w)
     }
 }
 
+/* listed_ms: the time of day of the list. */
 static void
-repair_record(const struct link *l, const struct record *r)
+repair_record(const struct link *l, const struct record *r, int64_t listed_ms)
 {
     struct worker *w = l->peers->worker;
     uint64_t hash = store_hash(r->key);
@@ -300,7 +301,10 @@ repair_record(const struct link *l, const struct record *r)
         return;
     }
     store_show(w->ctx, hash, STORE_ANY, newer_offer, &theirs);
-    if (theirs.is_held) {
+    /* A touch comes without its value, so it leaves a note here. It may have overtaken the list,
+     * and a tombstone would delete the touched value too. */
+    if (theirs.is_held ||
+        store_knows_later_touch(w->node->store, &probe, listed_ms - SAME_MOMENT / USEC_PER_MSEC)) {
         return;
     }
     doubts_select(w, r, hash, &probe);
@@ -321,7 +325,7 @@ repair_on_records(struct link *l, const struct peer_frame *f, struct slice body)
         return false;
     }
     for (; count < f->count && record_codec_read(&body, &r) == PEER_OK; count++) {
-        repair_record(l, &r);
+        repair_record(l, &r, page.now_ms);
     }
     repair_flush(l->peers->worker);
     return count == f->count && body.len == 0;

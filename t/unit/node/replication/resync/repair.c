@@ -190,6 +190,32 @@ Test(repair, older_value_goes_if_the_missed_write_was_evicted)
     }
 }
 
+Test(repair, touch_that_may_have_overtaken_the_list_deletes_no_key)
+{
+    struct worker *w = m.node[FORMER].worker;
+    struct store_record touch = { .key = key_slice(), .touches = 1 };
+    char list[200];
+
+    set(FORMER, 'a', 1, 0);
+    store_show(w->ctx, store_hash(touch.key), STORE_ANY, version_take, &touch.version);
+    take_over(true);
+    resync_await();
+    evict();
+    cr_assert(store_do_without(w->ctx, &touch));
+    for (int is_later = 0; is_later < 2; is_later++) {
+        struct record listed = { .key = touch.key, .version = touch.version };
+        struct peer_page page = { .now_ms = store_time_of(touch.version) / MSEC + 1500 };
+        struct peer_frame f = { .type = PEER_RECORDS, .count = 1 };
+
+        page.now_ms += is_later * 5000;
+        peer_write_page(&page, list);
+        size_t len = PEER_PAGE_HEAD + record_codec_write(&listed, list + PEER_PAGE_HEAD);
+
+        cr_assert(repair_on_records(m.wire[FORMER][NEXT].link, &f, slice_of(list, len)));
+        cr_expect_eq(deletions(), is_later);
+    }
+}
+
 Test(repair, older_value_goes_if_the_missed_write_has_expired)
 {
     set(FORMER, 'a', LONG, 0);
