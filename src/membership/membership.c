@@ -39,7 +39,7 @@ change_is_noted(struct membership *c, const struct swim_change *ch, bool matters
 void
 membership_call(struct membership *c, const struct addr *addr)
 {
-    struct addr *a = membership_list_add(c, &c->sync, sizeof *a);
+    struct addr *a = membership_list_add(c, &c->out.sync, sizeof *a);
 
     if (a) {
         *a = *addr;
@@ -51,8 +51,8 @@ membership_fetch(struct membership *c, node_id id, usec_t now)
 {
     struct swim_member m;
 
-    if (now >= c->differs_next && swim_member_find(c->swim, id, &m)) {
-        c->differs_next = now + MEMBERSHIP_DIFFERS_EVERY + membership_exchange_pause(c);
+    if (now >= c->out.differs_next && swim_member_find(c->swim, id, &m)) {
+        c->out.differs_next = now + MEMBERSHIP_DIFFERS_EVERY + membership_exchange_pause(c);
         membership_call(c, &m.info->addr);
     }
 }
@@ -80,10 +80,10 @@ change_take(struct membership *c, const struct swim_change *ch, usec_t now)
     if (known && c->crypto) {
         gossip_crypto_set_run(c->crypto, ch->id, m.info->nonce);
     }
-    c->members_moved = true;
-    c->view_stale |= matters;
-    if (ch->kind == SWIM_DIED && c->view_soon < c->view_next) {
-        c->view_next = c->view_soon; /* the suspicion may just have caused a view */
+    c->out.members_moved = true;
+    c->out.view_stale |= matters;
+    if (ch->kind == SWIM_DIED && c->out.view_soon < c->out.view_next) {
+        c->out.view_next = c->out.view_soon; /* the suspicion may just have caused a view */
     }
     if (change_is_noted(c, ch, matters, now)) {
         n = membership_note_add(c, MEMBERSHIP_MEMBER);
@@ -115,7 +115,7 @@ membership_swim_step(struct membership *c, const struct swim_event *ev, usec_t n
         membership_call(c, &out.sync[i]);
     }
     for (size_t i = 0; i < out.tcp_count; i++) {
-        struct swim_tcp *t = membership_list_add(c, &c->tcp, sizeof *t);
+        struct swim_tcp *t = membership_list_add(c, &c->out.tcp, sizeof *t);
 
         if (t) {
             *t = out.tcp[i];
@@ -148,7 +148,7 @@ isolation_step(struct membership *c)
     struct membership_event *n =
         isolated != c->isolated ? membership_note_add(c, MEMBERSHIP_ISOLATED) : NULL;
 
-    c->members_moved |= isolated != c->isolated;
+    c->out.members_moved |= isolated != c->isolated;
     c->isolated = isolated;
     if (n) {
         n->on = isolated;
@@ -172,15 +172,15 @@ count_members(struct membership *c)
     metric_set(c->metrics, M_CLUSTER_SUSPECTS, count[MEMBER_SUSPECT]);
     metric_set(c->metrics, M_CLUSTER_RING_NODES, ring);
     metric_set(c->metrics, M_CLUSTER_KEYS_BEHIND, (int64_t)membership_keys_behind(c));
-    c->members_moved = false;
+    c->out.members_moved = false;
 }
 
 static void
 membership_begin(struct membership *c)
 {
-    c->bytes.len = c->disk.bytes.len = 0;
-    c->send.count = c->sync.count = c->tcp.count = c->note.count = 0;
-    c->wake_at = INT64_MAX;
+    c->out.bytes.len = c->out.votes.len = 0;
+    c->out.send.count = c->out.sync.count = c->out.tcp.count = c->out.note.count = 0;
+    c->out.wake_at = INT64_MAX;
     c->is_routine = false;
 }
 
@@ -193,19 +193,19 @@ ring_steps_run(struct membership *c, usec_t now)
         membership_majority_step(c, now);
         membership_ring_step(c, now);
         c->ring_ran = now;
-        c->ring_wake = c->wake_at;
+        c->ring_wake = c->out.wake_at;
     }
     membership_wake_by(c, c->ring_wake);
     membership_self_step(c, now);
     membership_unreachable_step(c, now);
     isolation_step(c);
     membership_clock_step(c, now);
-    if (c->members_moved && !c->is_routine) {
+    if (c->out.members_moved && !c->is_routine) {
         count_members(c);
     }
     metric_set(c->metrics, M_CLUSTER_AWARENESS, swim_awareness(c->swim));
-    if (c->keys_new || !c->keys_told) {
-        c->keys_told = true;
+    if (c->out.keys_new || !c->out.keys_told) {
+        c->out.keys_told = true;
         membership_announce(c, now);
     }
     if (!c->is_routine) {
@@ -238,8 +238,8 @@ steps_run(struct membership *c, usec_t now)
     }
     membership_disk_step(c, now);
     membership_quorum_step(c, now);
-    if (c->tell_ready) {
-        c->tell_ready = false;
+    if (c->out.tell_ready) {
+        c->out.tell_ready = false;
         membership_ring_announce(c, now); /* other nodes may be waiting for it */
     }
     membership_barrier_answer(c);
@@ -251,29 +251,29 @@ output_fill(struct membership *c, struct membership_out *out)
 {
     size_t at = 0;
 
-    for (size_t i = 0; i < c->send.count; i++) {
-        struct slice *s = &((struct membership_datagram *)c->send.items)[i].bytes;
+    for (size_t i = 0; i < c->out.send.count; i++) {
+        struct slice *s = &((struct membership_datagram *)c->out.send.items)[i].bytes;
 
-        s->ptr = c->bytes.ptr + at;
+        s->ptr = c->out.bytes.ptr + at;
         at += s->len;
     }
     *out = (struct membership_out){
-        .send = c->send.items,
-        .send_count = c->send.count,
-        .sync = c->sync.items,
-        .sync_count = c->sync.count,
-        .tcp = c->tcp.items,
-        .tcp_count = c->tcp.count,
-        .note = c->note.items,
-        .note_count = c->note.count,
-        .view = c->view_given ? NULL : c->view,
-        .keys = c->keys_new ? gossip_crypto_keyring(c->crypto) : NULL,
-        .votes = slice_of(c->disk.bytes.ptr, c->disk.bytes.len),
+        .send = c->out.send.items,
+        .send_count = c->out.send.count,
+        .sync = c->out.sync.items,
+        .sync_count = c->out.sync.count,
+        .tcp = c->out.tcp.items,
+        .tcp_count = c->out.tcp.count,
+        .note = c->out.note.items,
+        .note_count = c->out.note.count,
+        .view = c->out.view_given ? NULL : c->view,
+        .keys = c->out.keys_new ? gossip_crypto_keyring(c->crypto) : NULL,
+        .votes = slice_of(c->out.votes.ptr, c->out.votes.len),
         .votes_number = c->disk.given,
-        .wake_at = c->wake_at < c->swim_wake ? c->wake_at : c->swim_wake,
+        .wake_at = c->out.wake_at < c->swim_wake ? c->out.wake_at : c->swim_wake,
     };
-    c->view_given = true;
-    c->keys_new = false;
+    c->out.view_given = true;
+    c->out.keys_new = false;
     c->due = out->wake_at;
 }
 
@@ -291,7 +291,7 @@ membership_finish(struct membership *c, usec_t now, struct membership_out *out)
 static bool
 call_is_routine(const struct membership *c, usec_t now)
 {
-    return swim_alive(c->swim) > ROUTINE_FROM && !c->view_stale && now < c->ring_wake &&
+    return swim_alive(c->swim) > ROUTINE_FROM && !c->out.view_stale && now < c->ring_wake &&
            c->votes.request.count == 0 && now - c->ring_ran < ROUTINE_MAX &&
            membership_majority_decides(c, now);
 }
@@ -386,21 +386,15 @@ membership_report_progress(struct membership *c, const struct membership_progres
     struct view *v = NULL;
 
     membership_begin(c);
-    c->quorum.seen = work->seen;
-    c->disk.saved = work->votes_saved;
+    membership_takeover_on_progress(c, work, now);
+    c->work = *work;
     if (work->adopted >= c->view->number) {
         c->applied_digest = c->view_ring_digest;
     }
     membership_anti_entropy_on_progress(c, work, now);
-    c->slow.verdict = (enum slow_judge_verdict)work->slow;
-    c->slow.device = (enum cluster_device)work->device;
-    c->stop.acked_at = work->unacked != c->stop.unacked ? now : c->stop.acked_at;
-    c->stop.unacked = work->unacked;
-    c->stop.dropped_at = (usec_t)work->dropped_at * USEC_PER_SEC;
-    membership_takeover_on_progress(c, work, now);
     if (work->was_full != 0 && !(c->self.features & CLUSTER_PARTIAL)) {
         c->self.features |= CLUSTER_PARTIAL;
-        c->view_stale = true;
+        c->out.view_stale = true;
         membership_announce(c, now);
     }
     if (membership_anti_entropy_is_swept(c, work->swept)) {
@@ -486,7 +480,7 @@ membership_set_address(struct membership *c, const struct member_info *self, use
     membership_begin(c);
     c->self.addr = self->addr;
     memcpy(c->self.host, self->host, sizeof c->self.host);
-    c->view_stale = true;
+    c->out.view_stale = true;
     membership_announce(c, now);
     membership_finish(c, now, out);
 }
@@ -500,7 +494,7 @@ membership_set_search(struct membership *c, uint8_t search, usec_t now, struct m
     if (c->self.search != search || c->self.guards != guards) {
         c->self.guards = guards;
         c->self.search = search;
-        c->view_stale = true;
+        c->out.view_stale = true;
         membership_announce(c, now);
     }
     membership_finish(c, now, out);

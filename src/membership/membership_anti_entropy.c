@@ -96,7 +96,7 @@ invariants_check(const struct membership *c)
     assert(!s->misses_some || (!s->copied && !s->caught_up && c->self.ready == 0));
     assert(!s->misses_some || (c->self.phase != PHASE_JOINING && c->self.weight > 0));
     /* Each request reaches the workers, with a number that they have not had. */
-    assert(!s->ring_missed || c->view_stale);
+    assert(!s->ring_missed || c->out.view_stale);
     assert(c->view->copies <= s->copy_round && c->view->compare_round <= s->compare_round);
 }
 
@@ -146,13 +146,13 @@ membership_anti_entropy_request(struct membership *c, enum membership_reason rea
             s->misses_some = true;
             s->compare_round += reasons[reason].nodes == NODES_ALL;
         }
-        c->tell_ready |= c->self.ready != 0;
+        c->out.tell_ready |= c->self.ready != 0;
         c->self.ready = 0;
         s->copied = s->caught_up = false;
         round_restart(c);
         s->ring_missed = true;
     }
-    c->view_stale = true;
+    c->out.view_stale = true;
     n = membership_note_add(c, MEMBERSHIP_COMPARES);
     if (n) {
         n->change = (int)reason;
@@ -187,7 +187,7 @@ membership_anti_entropy_stays_current(struct membership *c)
 {
     bool is_current = membership_anti_entropy_is_verified(c) && !c->anti_entropy->fills &&
                       c->self.ready == c->view->next_ring_id &&
-                      c->slow.device == CLUSTER_DEVICE_OK &&
+                      c->work.device == CLUSTER_DEVICE_OK &&
                       membership_self_entry(c)->state == RING_SYNCING;
 
     c->anti_entropy->copied |= is_current;
@@ -205,7 +205,7 @@ round_end(struct membership *c, usec_t now)
 {
     struct membership_anti_entropy *s = c->anti_entropy;
 
-    c->view_stale = s->has_judged = true;
+    c->out.view_stale = s->has_judged = true;
     if (s->part == VIEW_PART_PRIORITY) {
         s->part = VIEW_PART_REST;
         s->copy_round++;

@@ -45,7 +45,7 @@ membership_barrier_lead(struct membership *c, bool takes_over, usec_t now)
     membership_barrier_begin(c, c->self.id, takes_over, now);
     /* Building a large view takes milliseconds. A stopping node builds its own in the next call, so
      * that it still serves its keys while their next primaries build theirs. */
-    c->view_next = now + (c->self.phase == PHASE_DRAINING && v->count > LARGE_VIEW);
+    c->out.view_next = now + (c->self.phase == PHASE_DRAINING && v->count > LARGE_VIEW);
     if (membership_group_others(c) > 0) {
         return; /* no key moves yet */
     }
@@ -78,7 +78,7 @@ request_send(struct membership *c, const struct swim_member *m, bool asks)
     size_t count = 1;
 
     if (membership_is_voted(c)) {
-        news = consensus_news(c->votes.consensus);
+        news = consensus_news(c->consensus);
         count += membership_votes_messages(&news, message + 1);
     } else if (cause) {
         message[count++] = (struct gossip_message){ .kind = GOSSIP_RING, .op = *cause };
@@ -247,7 +247,7 @@ membership_barrier_answer(struct membership *c)
         return;
     }
     if (b->question.ring_digest != c->digest) {
-        if (c->sync.count == 0 && c->swim_now >= b->call_next) {
+        if (c->out.sync.count == 0 && c->swim_now >= b->call_next) {
             membership_call(c, &b->questioner); /* the rings differ; the sender will retry */
             b->call_next = c->swim_now + membership_exchange_pause(c);
         }
@@ -293,14 +293,14 @@ barrier_end(struct membership *c, bool all, usec_t now)
     struct view *v = is_current ? view_copy(c->view, c->view->number + 1) : NULL;
 
     c->barrier.state = BARRIER_PASSED;
-    c->view_next = now;
+    c->out.view_next = now;
     if (v && handover_is_confirmed(c)) {
         membership_quorum_on_handover(c, v);
     }
     if (v) {
         membership_view_take(c, v);
     } else {
-        c->view_stale = true;
+        c->out.view_stale = true;
     }
 }
 
@@ -313,7 +313,7 @@ membership_barrier_step(struct membership *c, usec_t now)
 
     if (c->barrier.questioner.port != 0 && c->barrier.question.ring_digest == c->digest &&
         c->view_ring_digest != c->digest) {
-        c->view_next = now;
+        c->out.view_next = now;
     }
     if (!membership_barrier_is_open(c)) {
         return;

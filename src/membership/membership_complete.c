@@ -44,7 +44,7 @@ membership_complete_on_merge(struct membership *c, uint64_t from, uint64_t to)
 {
     from = c->complete.came_from != 0 ? c->complete.came_from : from;
     complete_forget(c, from != to ? from : 0);
-    c->view_stale = true;
+    c->out.view_stale = true;
 }
 
 void
@@ -67,7 +67,7 @@ offers_are_done(const struct membership *c)
 {
     const struct ring_entry *own = membership_self_entry(c);
 
-    return cluster_entry_is_serving(own) && own->run == c->self.nonce && !c->view_stale &&
+    return cluster_entry_is_serving(own) && own->run == c->self.nonce && !c->out.view_stale &&
            membership_is_settled(c) && !membership_anti_entropy_was_away(c) &&
            membership_anti_entropy_is_verified(c);
 }
@@ -80,7 +80,7 @@ membership_complete_step(struct membership *c, struct view_quorum *state, bool h
 
     if (s->came_from != 0 && offers_are_done(c)) {
         s->came_from = 0;
-        c->view_stale = true;
+        c->out.view_stale = true;
         membership_wake_by(c, now + 1);
     }
     holds &= s->came_from == 0;

@@ -99,7 +99,7 @@ membership_config_heard(struct membership *c, const struct cluster_config *confi
     if (!rules_are(&c->config.heard, wanted) || rules_are(&c->config.in_force, wanted)) {
         c->config.heard = *config; /* else the next view needs the former one */
     }
-    c->view_stale |= membership_config_lacks_rules(c) && rules_are(config, wanted);
+    c->out.view_stale |= membership_config_lacks_rules(c) && rules_are(config, wanted);
 }
 
 bool
@@ -266,13 +266,13 @@ membership_config_step(struct membership *c, usec_t now)
         c->config.asked_at = now;
         c->self.ring_ops &= c->self.phase == PHASE_UP ? ~CLUSTER_CAUGHT_UP : ~0u;
         membership_announce(c, now);
-        c->view_stale = true;
+        c->out.view_stale = true;
     }
     if (v->is_reshaping && v->ring_digest == c->digest && c->votes.draft == 0 &&
         view_node_steps_down(&v->node[v->self]) && membership_majority_decides(c, now)) {
         move_suspend(c, now);
     }
-    if (c->view_stale || c->self.phase != PHASE_UP || ring_entries_find(c->ops, 0) == NULL) {
+    if (c->out.view_stale || c->self.phase != PHASE_UP || ring_entries_find(c->ops, 0) == NULL) {
         return;
     }
     bool is_ready = self_is_ready(c, now);

@@ -42,13 +42,13 @@ lapse_step(struct membership *c, struct membership_lapse *l, bool is_informed, b
     /* The next failure may come before the lapse has ended, and must not prolong the old one. */
     if (was_open && !has_cause && delivered > l->clear_at + MEMBERSHIP_NEWS_FRESH) {
         l->clear_at = delivered;
-        c->view_stale = true;
+        c->out.view_stale = true;
     }
     l->cause_at = has_cause ? now : l->cause_at;
     l->is_open =
         has_cause || (was_open && now - l->cause_at < membership_scale(c, MEMBERSHIP_NEWS_FRESH));
     l->clear_at = was_clear || !l->is_open ? now : l->clear_at;
-    c->view_stale |= l->is_open != was_open;
+    c->out.view_stale |= l->is_open != was_open;
     return was_open && !l->is_open;
 }
 
@@ -81,11 +81,11 @@ records_step(struct membership *c)
     } else if (s->was_away && view_is_serving(c->view) && !view_has_past(c->view) &&
                !s->unverified) {
         s->was_away = false;
-        c->view_stale = s->has_judged = true;
+        c->out.view_stale = s->has_judged = true;
     }
     if (s->had_gap && membership_anti_entropy_is_verified(c)) {
         s->had_gap = false;
-        c->view_stale = true;
+        c->out.view_stale = true;
     }
 }
 
@@ -111,7 +111,7 @@ membership_coverage_step(struct membership *c, usec_t now)
     }
     records_step(c);
     keeps = now - s->degraded.cause_at < KEEP_AFTER;
-    c->view_stale |= keeps != s->keeps_deletions;
+    c->out.view_stale |= keeps != s->keeps_deletions;
     s->keeps_deletions = keeps;
     if (!keeps && c->node) {
         store_none_away_at(c->node->store, store_version_at(c->node->store, now));

@@ -56,7 +56,7 @@ membership_disk_resume(struct membership *c, const struct vote_ring *heard, usec
     } else if (c->disk.may_resume) {
         c->disk.may_resume = false;
         votes = membership_rings_vote(&c->disk.votes, &changes);
-        consensus_resume(c->votes.consensus, c->self.voter_run, &votes, c->disk.votes.used, now);
+        consensus_resume(c->consensus, c->self.voter_run, &votes, c->disk.votes.used, now);
         c->disk.votes.used = NULL;
     }
 }
@@ -66,18 +66,18 @@ membership_disk_discard(struct membership *c, usec_t now)
 {
     if (c->disk.may_resume) {
         c->disk.may_resume = false;
-        consensus_erase_votes(c->votes.consensus, now);
+        consensus_erase_votes(c->consensus, now);
         c->self.voter_run = c->self.nonce;
         membership_announce(c, now);
-        c->view_stale = true;
-        c->view_next = now;
+        c->out.view_stale = true;
+        c->out.view_next = now;
     }
 }
 
 void
 membership_disk_step(struct membership *c, usec_t now)
 {
-    const struct consensus_status *s = consensus_status(c->votes.consensus);
+    const struct consensus_status *s = consensus_status(c->consensus);
 
     if (c->disk.unsaved != s->unsaved && now >= c->disk.note_next) {
         c->disk.note_next = now + MEMBERSHIP_NOTE_EVERY;
@@ -87,10 +87,10 @@ membership_disk_step(struct membership *c, usec_t now)
     if (c->disk.given == s->save) {
         return;
     }
-    if (membership_sync_write_votes(c, &c->disk.bytes)) {
+    if (membership_sync_write_votes(c, &c->out.votes)) {
         c->disk.given = s->save;
     } else {
-        c->disk.bytes.len = 0;
+        c->out.votes.len = 0;
         metric_add(c->metrics, M_MALLOC_FAILS, 1);
     }
 }

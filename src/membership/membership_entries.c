@@ -103,10 +103,10 @@ entry_changed(struct membership *c, const struct ring_entry *before, const struc
          (ring_entry_deposes(c, before, op) &&
           (membership_replicas(c) > 1 || before->state == RING_LEAVING)))) {
         membership_barrier_begin(c, op->node, settled, now);
-        c->view_next = settled ? now : c->view_next; /* many changes at once share a view */
+        c->out.view_next = settled ? now : c->out.view_next; /* many changes at once share a view */
     }
-    c->view_stale = true;
-    c->members_moved = true;
+    c->out.view_stale = true;
+    c->out.members_moved = true;
     if (op->kind == RING_ENTRY_PLACEMENT) {
         placement_check(c, op);
     }
@@ -197,9 +197,9 @@ membership_entries_replace(struct membership *c, struct ring_entries *next, usec
     ring_entries_free(before);
     if (has_changed) {
         /* Quorum keys wait until all nodes use the ring. */
-        usec_t at = was_settled && c->view->quorum.is_used ? now : c->view_soon;
+        usec_t at = was_settled && c->view->quorum.is_used ? now : c->out.view_soon;
 
-        c->view_next = at < c->view_next ? at : c->view_next;
+        c->out.view_next = at < c->out.view_next ? at : c->out.view_next;
     }
     if (is_own) {
         membership_self_on_entry(c, is_only, now);

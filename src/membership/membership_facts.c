@@ -71,9 +71,9 @@ facts_use(struct membership *c, bool on)
 {
     (void)membership_note(c, MEMBERSHIP_FACTS, on);
     if (on) {
-        replaced_note(c, &consensus_status(c->votes.consensus)->ring);
+        replaced_note(c, &consensus_status(c->consensus)->ring);
     }
-    c->view_stale = true;
+    c->out.view_stale = true;
     c->facts.in_use = on;
     c->votes.request.count = 0;
     c->votes.draft = 0;
@@ -102,7 +102,7 @@ bool
 membership_facts_heard(struct membership *c, const struct membership_rings *heard, bool is_whole,
                        usec_t now)
 {
-    const struct vote_ring *own = &consensus_status(c->votes.consensus)->ring;
+    const struct vote_ring *own = &consensus_status(c->consensus)->ring;
     const struct vote_ring *r = &heard->vote.ring;
     bool are_facts = !heard->has_vote || (heard->vote.flags & VOTE_FACTS) != 0;
 
@@ -115,7 +115,7 @@ membership_facts_heard(struct membership *c, const struct membership_rings *hear
     }
     if (c->facts.in_use && is_whole && !are_facts &&
         ring_ends_facts(r, &c->facts.replaced, c->ops) && !facts_are_needed(c)) {
-        consensus_learn(c->votes.consensus, r, heard->vote.number != 0 ? heard->voted : heard->used,
+        consensus_learn(c->consensus, r, heard->vote.number != 0 ? heard->voted : heard->used,
                         now);
         if (ring_plan_order(own, r) == 0) {
             facts_use(c, false);
@@ -207,8 +207,8 @@ membership_facts_step(struct membership *c, usec_t now)
         return;
     }
     tell_step(c, now);
-    if (quiet >= membership_scale(c, VOTE_QUIET) && c->self.phase == PHASE_UP && !c->view_stale &&
-        membership_majority_decides(c, now) && membership_self_is_lowest(c) &&
+    if (quiet >= membership_scale(c, VOTE_QUIET) && c->self.phase == PHASE_UP &&
+        !c->out.view_stale && membership_majority_decides(c, now) && membership_self_is_lowest(c) &&
         !facts_are_needed(c) && (facts_are_shared(c) || quiet >= VOTE_LATEST) &&
         membership_votes_found(c, NULL, now)) {
         facts_use(c, false);

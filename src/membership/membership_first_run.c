@@ -62,5 +62,5 @@ membership_first_run_instruct(struct membership *c, struct view *v)
         c->self.first_run = c->self.nonce; /* it drops its own writes too */
         (void)membership_note_add(c, MEMBERSHIP_LOST_WRITES);
     }
-    c->tell_ready |= c->self.first_run != was;
+    c->out.tell_ready |= c->self.first_run != was;
 }

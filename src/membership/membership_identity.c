@@ -45,7 +45,7 @@ cluster_of(const struct membership *c)
         return c->restore.saved.vote.ring.cluster;
     }
     return c->facts.in_use ? c->facts.replaced.cluster
-                           : consensus_status(c->votes.consensus)->ring.cluster;
+                           : consensus_status(c->consensus)->ring.cluster;
 }
 
 static uint64_t
@@ -101,7 +101,7 @@ bool
 membership_is_provisional(const struct membership *c)
 {
     return settings_has_join(c->settings) && !c->is_own_seed &&
-           consensus_status(c->votes.consensus)->ring.rank == 1;
+           consensus_status(c->consensus)->ring.rank == 1;
 }
 
 /* -- known nodes ------------------------------------------------------------------------------- */
@@ -253,7 +253,7 @@ self_may_be_first(const struct membership *c, const struct sender *s)
     uint64_t cluster = cluster_of(c);
 
     if (own == CLUSTER_SEEDS_NONE) {
-        return cluster == 0 || consensus_is_founder(c->votes.consensus, cluster);
+        return cluster == 0 || consensus_is_founder(c->consensus, cluster);
     }
     return c->is_own_seed && (own == s->seeds || s->has_member_at_seed);
 }

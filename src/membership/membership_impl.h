@@ -624,7 +624,7 @@ membership_is_settled(const struct membership *c)
 static inline bool
 membership_is_voted(const struct membership *c)
 {
-    return !c->facts.in_use && consensus_status(c->votes.consensus)->ring.generation != 0;
+    return !c->facts.in_use && consensus_status(c->consensus)->ring.generation != 0;
 }
 
 /* True if only a minority claims that the node does not serve. */
@@ -719,8 +719,8 @@ membership_exchange_pause(const struct membership *c)
 static inline void
 membership_wake_by(struct membership *c, usec_t at)
 {
-    if (at < c->wake_at) {
-        c->wake_at = at;
+    if (at < c->out.wake_at) {
+        c->out.wake_at = at;
     }
 }
 
@@ -738,7 +738,7 @@ membership_is_due(struct membership *c, usec_t at, usec_t now)
 static inline struct membership_event *
 membership_note_add(struct membership *c, enum membership_event_kind kind)
 {
-    struct membership_event *n = membership_list_add(c, &c->note, sizeof *n);
+    struct membership_event *n = membership_list_add(c, &c->out.note, sizeof *n);
 
     if (n) {
         *n = (struct membership_event){ .kind = kind };

@@ -68,7 +68,7 @@ ring_use(struct membership *c, const struct keyring *ring, bool brought)
 
     gossip_crypto_set_keyring(c->crypto, ring);
     c->self.keys = keyring_digest(ring);
-    c->keys_new = c->members_moved = c->view_stale = true;
+    c->out.keys_new = c->out.members_moved = c->out.view_stale = true;
     if (n) {
         n->on = brought;
         n->key = ring->key[0].id;
@@ -136,7 +136,6 @@ void
 membership_keys_heard(struct membership *c, enum membership_way way, const struct gossip_message *m,
                       const struct addr *from, usec_t now)
 {
-    struct addr *a;
     int order;
 
     if (c->crypto && way == MEMBERSHIP_SECRET) {
@@ -148,12 +147,9 @@ membership_keys_heard(struct membership *c, enum membership_way way, const struc
     order = ring_compare(c, m->stamp, m->digest);
     if (order < 0) {
         stamp_tell(c, from);
-    } else if (order > 0 && now >= c->differs_next) {
-        c->differs_next = now + MEMBERSHIP_DIFFERS_EVERY;
-        a = membership_list_add(c, &c->sync, sizeof *a);
-        if (a) {
-            *a = *from;
-        }
+    } else if (order > 0 && now >= c->out.differs_next) {
+        c->out.differs_next = now + MEMBERSHIP_DIFFERS_EVERY;
+        membership_call(c, from);
     }
 }
 
@@ -206,7 +202,7 @@ membership_keys_saved(struct membership *c, bool saved)
 
     if ((c->self.features & CLUSTER_KEYS_UNSAVED) != unsaved) {
         c->self.features ^= CLUSTER_KEYS_UNSAVED;
-        c->keys_told = false;
-        c->view_stale = true;
+        c->out.keys_told = false;
+        c->out.view_stale = true;
     }
 }

@@ -77,7 +77,7 @@ unfinished_note(struct membership *c, enum membership_unfinished what, const str
 static void
 transfer_note(struct membership *c, enum membership_unfinished what)
 {
-    size_t before = c->note.count;
+    size_t before = c->out.note.count;
     struct swim_member m;
 
     if (c->stop.noted & 1u << what) {
@@ -90,7 +90,7 @@ transfer_note(struct membership *c, enum membership_unfinished what)
             unfinished_note(c, what, m.info);
         }
     }
-    if (c->note.count == before) {
+    if (c->out.note.count == before) {
         unfinished_note(c, what, NULL);
     }
 }
@@ -336,10 +336,12 @@ last_offers_are_due(struct membership *c, usec_t now)
 static bool
 dropped_offers_are_due(struct membership *c, usec_t now)
 {
-    if (c->stop.dropped_at == 0 || !membership_others_serve(c)) {
+    usec_t dropped_at = (usec_t)c->work.dropped_at * USEC_PER_SEC;
+
+    if (dropped_at == 0 || !membership_others_serve(c)) {
         return false;
     }
-    if (!c->stop.offers_dropped && now - c->stop.dropped_at < DROP_NOTICED &&
+    if (!c->stop.offers_dropped && now - dropped_at < DROP_NOTICED &&
         transfer_may_go_on(c, now)) {
         c->stop.offers_dropped = true;
         membership_anti_entropy_request(c, REASON_STOP_DROPPED, now);
@@ -405,7 +407,7 @@ static bool
 drain_needs_replicas(const struct membership *c, const struct ring_entry *own)
 {
     bool is_unfit = own->state == RING_LEAVING
-                        ? c->slow.device > CLUSTER_DEVICE_SLOW
+                        ? c->work.device > CLUSTER_DEVICE_SLOW
                         : own->state == RING_SYNCING && !c->stop.has_drained;
 
     return is_unfit && membership_is_voted(c) && !c->view->minority && !has_last_copies(c);
@@ -431,12 +433,12 @@ drain_goes_on(struct membership *c, usec_t now)
         return true;
     }
     if (drain_is_done(c) &&
-        (membership_barrier_is_open(c) || c->view_stale || !membership_others_ready(c)) &&
+        (membership_barrier_is_open(c) || c->out.view_stale || !membership_others_ready(c)) &&
         transfer_awaits(c, UNFINISHED_COPY, now)) {
         return true;
     }
-    is_copied = own->state == RING_LEAVING && !membership_barrier_is_open(c) && !c->view_stale &&
-                membership_others_ready(c) && !membership_others_join(c) &&
+    is_copied = own->state == RING_LEAVING && !membership_barrier_is_open(c) &&
+                !c->out.view_stale && membership_others_ready(c) && !membership_others_join(c) &&
                 !others_are_undecided(c) && !quorum_holds_drain(c) &&
                 !membership_takeover_heir_is_back(c, now);
     if (own->state == RING_LEAVING && !is_copied && transfer_awaits(c, UNFINISHED_COPY, now)) {
@@ -521,7 +523,7 @@ leave_end(struct membership *c, usec_t now)
     if (c->change.kind != CHANGE_NONE && c->change.last_at == now) {
         unfinished_note(c, UNFINISHED_RING, NULL); /* the others treat it like a crash */
     }
-    if (c->stop.unacked > 0 && (membership_replicas(c) > 2 || c->stop.stage == STOP_DRAINING)) {
+    if (c->work.unacked > 0 && (membership_replicas(c) > 2 || c->stop.stage == STOP_DRAINING)) {
         membership_anti_entropy_request(c, REASON_STOP_UNACKED, now);
     }
     c->stop.is_done = true;
@@ -545,7 +547,7 @@ membership_leave_begin(struct membership *c, bool for_good, usec_t now)
         c->stop.deadline = now + 2 * settings_drain_timeout(c->settings) + SPARE;
         c->self.features |= for_good ? 0 : membership_stopped_restart_bits(c);
     }
-    c->view_stale = true; /* the workers list keys for the nodes that take over */
+    c->out.view_stale = true; /* the workers list keys for the nodes that take over */
     if (!for_good && c->self.phase == PHASE_UP && (keeps_records(c) || c->view->replicas > 1)) {
         c->stop.stage = STOP_ANNOUNCED;
         stage_limit(c, now + membership_scale(c, STOP_WAIT));

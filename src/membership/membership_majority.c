@@ -177,7 +177,7 @@ majority_set(struct membership *c, enum majority_state is)
                    minority || quorum_status_lacks_majority(c->view));
         c->majority.is_noted = minority;
     }
-    c->view_stale |= (is == MAJORITY_NO) != (c->majority.state == MAJORITY_NO);
+    c->out.view_stale |= (is == MAJORITY_NO) != (c->majority.state == MAJORITY_NO);
     c->majority.state = is;
 }
 
@@ -270,6 +270,6 @@ membership_majority_step(struct membership *c, usec_t now)
 
         skipped += ring_entry_is_skipped(c, op, now) ? op->node : 0;
     }
-    c->view_stale |= skipped != c->majority.skipped;
+    c->out.view_stale |= skipped != c->majority.skipped;
     c->majority.skipped = skipped;
 }

@@ -47,8 +47,8 @@ last_run_forget(struct membership *c, usec_t now)
     membership_data_is_damaged(c);
     membership_former_keys_forget(c);
     membership_anti_entropy_on_records(c, 0, now, now);
-    c->view_stale = true;
-    c->view_next = now;
+    c->out.view_stale = true;
+    c->out.view_next = now;
     return true;
 }
 

@@ -19,14 +19,14 @@ packet_begin(struct membership *c, size_t at, bool sealed, bool stamped)
         .identity = membership_identity(c),
         .from = c->self.id,
         .nonce = c->self.nonce,
-        .sequence = ++c->sequence,
+        .sequence = ++c->out.sequence,
     };
-    size_t len = gossip_codec_write_header(&h, c->bytes.ptr + at, c->bytes.cap - at);
+    size_t len = gossip_codec_write_header(&h, c->out.bytes.ptr + at, c->out.bytes.cap - at);
 
     if (stamped) {
         struct gossip_message stamp = membership_keys_stamp(c);
 
-        len += gossip_codec_write(&stamp, c->bytes.ptr + at + len, c->bytes.cap - at - len);
+        len += gossip_codec_write(&stamp, c->out.bytes.ptr + at + len, c->out.bytes.cap - at - len);
     }
     return len;
 }
@@ -38,13 +38,14 @@ packet_end(struct membership *c, const struct addr *addr, size_t len, uint64_t k
     struct membership_datagram *d;
 
     if (key != 0) {
-        len = gossip_crypto_seal(c->crypto, key, c->sequence, c->bytes.ptr + c->bytes.len, len);
+        len = gossip_crypto_seal(c->crypto, key, c->out.sequence,
+                                 c->out.bytes.ptr + c->out.bytes.len, len);
     }
-    d = len > 0 ? membership_list_add(c, &c->send, sizeof *d) : NULL;
+    d = len > 0 ? membership_list_add(c, &c->out.send, sizeof *d) : NULL;
     if (d) {
         /* The buffer may still move; membership_finish() sets the pointer. */
         *d = (struct membership_datagram){ .addr = *addr, .bytes = { NULL, len } };
-        c->bytes.len += len;
+        c->out.bytes.len += len;
         metric_add(c->metrics, M_GOSSIP_OUT, 1);
         metric_add(c->metrics, M_GOSSIP_OUT_BYTES, (int64_t)len);
     }
@@ -69,15 +70,15 @@ membership_packet_seal(struct membership *c, const struct swim_send *s, uint64_t
     do {
         size_t head, used = 0;
 
-        if (!buf_reserve(&c->bytes, GOSSIP_PACKET_MAX)) {
+        if (!buf_reserve(&c->out.bytes, GOSSIP_PACKET_MAX)) {
             metric_add(c->metrics, M_MALLOC_FAILS, 1);
             return;
         }
-        head = packet_begin(c, c->bytes.len, key != 0, stamped);
+        head = packet_begin(c, c->out.bytes.len, key != 0, stamped);
         assert(head > 0 && head + (key != 0 ? GOSSIP_CODEC_SEAL : 0) <= GOSSIP_OVERHEAD);
         for (; i < s->count; i++) {
-            size_t n = gossip_codec_write(&s->message[i], c->bytes.ptr + c->bytes.len + head + used,
-                                          room - used);
+            size_t n = gossip_codec_write(
+                &s->message[i], c->out.bytes.ptr + c->out.bytes.len + head + used, room - used);
 
             if (n == 0) {
                 break;
@@ -89,15 +90,15 @@ membership_packet_seal(struct membership *c, const struct swim_send *s, uint64_t
             (s->message[0].kind == GOSSIP_PING || s->message[0].kind == GOSSIP_ACK)) {
             struct gossip_message time = membership_clock_message(c, c->swim_now);
 
-            used +=
-                gossip_codec_write(&time, c->bytes.ptr + c->bytes.len + head + used, room - used);
+            used += gossip_codec_write(&time, c->out.bytes.ptr + c->out.bytes.len + head + used,
+                                       room - used);
         }
         if (used > 0 && s->message[0].kind == GOSSIP_PING && membership_is_voted(c)) {
             struct gossip_message ring = { .kind = GOSSIP_DIGEST,
                                            .digest = membership_votes_digest(c) };
 
-            used +=
-                gossip_codec_write(&ring, c->bytes.ptr + c->bytes.len + head + used, room - used);
+            used += gossip_codec_write(&ring, c->out.bytes.ptr + c->out.bytes.len + head + used,
+                                       room - used);
         }
         packet_end(c, &s->addr, head + used, key);
     } while (i < s->count);

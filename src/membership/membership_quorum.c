@@ -88,7 +88,7 @@ static size_t
 former_voters_add(const struct membership *c, struct plan_member *all, size_t count, usec_t now)
 {
     bool gives_up = c->quorum.lapsed_at != 0 && now - c->quorum.lapsed_at > UNKNOWN_WAIT;
-    const struct vote_ring *r = &consensus_status(c->votes.consensus)->ring;
+    const struct vote_ring *r = &consensus_status(c->consensus)->ring;
 
     for (unsigned i = 0; i < r->voter_count; i++) {
         node_id id = r->voter[i].id;
@@ -135,7 +135,7 @@ members_tell(struct membership *c, const struct view *v, usec_t now)
         };
     }
     count = former_voters_add(c, all, count, now);
-    ok = consensus_set_members(c->votes.consensus, (struct plan_members){ all, count },
+    ok = consensus_set_members(c->consensus, (struct plan_members){ all, count },
                                v->ring_digest) == ERR_OK;
     free(all);
     c->quorum.members_next = now + MEMBERS_EVERY;
@@ -181,7 +181,7 @@ membership_quorum_on_uncopied(struct membership *c, struct view *v)
     /* No quorum write is acknowledged without an owner that serves. So only a new or returned owner
      * may lack one. It then waits for the offers, but only for those of serving nodes. */
     if (!c->quorum.tracks || view_quorum_has_any(v->quorum.moved)) {
-        consensus_doubt(c->votes.consensus);
+        consensus_doubt(c->consensus);
     }
     if (c->quorum.tracks) {
         view_quorum_orphan_gains(v, c->view);
@@ -198,7 +198,7 @@ since_update(usec_t *since, bool holds, usec_t now)
 static void
 state_update(struct membership *c, struct view_quorum *state, usec_t now)
 {
-    const struct consensus_status *s = consensus_status(c->votes.consensus);
+    const struct consensus_status *s = consensus_status(c->consensus);
     struct membership_quorum *q = &c->quorum;
     bool is_needed = state->is_used && state->has_leases && c->self.phase != PHASE_JOINING;
     bool is_pending;
@@ -249,7 +249,7 @@ self_is_settled(const struct membership *c)
 bool
 membership_quorum_on_view(struct membership *c, struct view *v, usec_t now)
 {
-    const struct consensus_status *s = consensus_status(c->votes.consensus);
+    const struct consensus_status *s = consensus_status(c->consensus);
     struct membership_quorum *q = &c->quorum;
 
     v->quorum = c->view->quorum;
@@ -271,7 +271,7 @@ membership_quorum_on_view(struct membership *c, struct view *v, usec_t now)
         q->tracks = true;
     }
     if (q->tracks && view_quorum_follow(v, c->view)) {
-        consensus_doubt(c->votes.consensus); /* a returning owner may have to offer its records */
+        consensus_doubt(c->consensus); /* a returning owner may have to offer its records */
     }
     q->holds_ring = v->quorum.is_used && v->quorum.has_leases &&
                     view_quorum_awaits(v, c->settings->disk.data_dir[0] != '\0');
@@ -284,10 +284,10 @@ membership_quorum_on_view(struct membership *c, struct view *v, usec_t now)
 void
 membership_quorum_on_handover(struct membership *c, struct view *v)
 {
-    const struct consensus_status *s = consensus_status(c->votes.consensus);
+    const struct consensus_status *s = consensus_status(c->consensus);
 
     if (v->quorum.follows && !view_is_serving(c->view->before) && self_is_settled(c)) {
-        consensus_vouch(c->votes.consensus);
+        consensus_vouch(c->consensus);
     }
     if (v->quorum.follows && s->is_verified && s->doubts == v->quorum.doubts) {
         memset(v->quorum.agreed, 0xff, sizeof v->quorum.agreed);
@@ -353,7 +353,7 @@ changes_note(struct membership *c)
     struct membership_quorum *q = &c->quorum;
     const struct view_quorum *state = &c->view->quorum;
     /* The first lease takes longer: the voters have yet to hear of the quorum keys. */
-    bool is_early = consensus_status(c->votes.consensus)->lease_until == 0 && !q->noted_lack &&
+    bool is_early = consensus_status(c->consensus)->lease_until == 0 && !q->noted_lack &&
                     !state->is_overdue;
     bool lacks_lease = state->lacks_lease && state->has_leases && !is_early;
 
@@ -375,14 +375,14 @@ static void
 lease_publish(struct membership *c)
 {
     struct membership_quorum *q = &c->quorum;
-    const struct consensus_status *s = consensus_status(c->votes.consensus);
+    const struct consensus_status *s = consensus_status(c->consensus);
 
     if (q->doubts != s->doubts && c->view->quorum.doubts == s->doubts) {
         q->doubts = s->doubts;
         q->doubt_view = c->view->number;
     }
     if (c->node && q->doubts == s->doubts && s->lease_until != q->lease_until &&
-        (q->seen >= q->doubt_view || s->lease_until < q->lease_until)) {
+        (c->work.seen >= q->doubt_view || s->lease_until < q->lease_until)) {
         q->lease_until = s->lease_until;
         atomic_store(&c->node->lease_until, s->lease_until);
         atomic_store(&c->node->lease_step, q->step);
@@ -393,14 +393,14 @@ void
 membership_quorum_announce(struct membership *c, usec_t now)
 {
     bool is_due = c->config.agreement.state >= AGREEMENT_FEW_NODES ||
-                  (c->node && c->quorum.seen < c->view->number); /* the settings follow the view */
+                  (c->node && c->work.seen < c->view->number); /* the settings follow the view */
     bool is_needed = write_level_uses_quorum(c->settings) || (is_due && c->config.needs_leases);
 
     if (is_needed != ((c->self.features & CLUSTER_QUORUM) != 0)) {
         c->self.features ^= CLUSTER_QUORUM;
         membership_announce(c, now);
-        c->view_stale = true;
-        c->view_next = now;
+        c->out.view_stale = true;
+        c->out.view_next = now;
     }
 }
 
@@ -412,18 +412,18 @@ membership_quorum_report(struct membership *c, struct consensus_report *report, 
 
     if (q->step != membership_clock_wall(c, 0)) { /* the machine may have been suspended */
         q->step = membership_clock_wall(c, 0);
-        consensus_drop_lease(c->votes.consensus);
+        consensus_drop_lease(c->consensus);
     }
     if (v->quorum.lacks_lease && now >= q->members_next) {
         (void)members_tell(c, v, now); /* if out of memory, a later step retries */
     }
     q->has_begun |= (c->self.phase != PHASE_JOINING && c->majority.state == MAJORITY_YES &&
                      !membership_is_provisional(c)) ||
-                    now < consensus_status(c->votes.consensus)->lease_until;
+                    now < consensus_status(c->consensus)->lease_until;
     q->has_begun &= v->quorum.is_used;
     report->uses_leases = v->quorum.is_used;
     report->withholds = !q->has_begun;
-    report->applied = q->seen >= v->ring_number && !c->stop.is_done ? c->view_ring_digest : 0;
+    report->applied = c->work.seen >= v->ring_number && !c->stop.is_done ? c->view_ring_digest : 0;
     report->is_settled = self_is_settled(c);
     report->is_waiting = v->quorum.is_waiting;
 }
@@ -460,7 +460,7 @@ membership_quorum_votes(const struct membership *c, node_id id)
 
     return !c->quorum.has_begun || !state->has_leases ||
            (state->ring.voter_count < VOTERS_MAX && !quorum_status_has_voter_per_zone(c->view)) ||
-           consensus_status(c->votes.consensus)->has_lost_votes ||
+           consensus_status(c->consensus)->has_lost_votes ||
            quorum_status_is_voter(c->view, id);
 }
 
@@ -468,5 +468,5 @@ bool
 membership_quorum_keeps_dead(const struct membership *c)
 {
     return c->view->quorum.is_used && c->view->quorum.has_leases &&
-           !consensus_status(c->votes.consensus)->has_majority;
+           !consensus_status(c->consensus)->has_majority;
 }

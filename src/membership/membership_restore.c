@@ -497,12 +497,12 @@ bool
 membership_is_behind(const struct membership *c)
 {
     if (membership_restore_lacks_files(c)) {
-        return c->view_stale || membership_ring_strands(c, node_has_files, node_is_back);
+        return c->out.view_stale || membership_ring_strands(c, node_has_files, node_is_back);
     }
     /* With one replica, no node takes the keys of an absent one. */
     return c->restore.until != 0 && self_is_behind(c) &&
            (membership_replicas(c) > 1 || !membership_others_serve(c)) &&
-           (c->view_stale || fallback_is_away(c) ||
+           (c->out.view_stale || fallback_is_away(c) ||
             membership_ring_strands(c, node_is_ahead, node_is_back));
 }
 
@@ -512,7 +512,7 @@ membership_restore_holds_back(struct membership *c, usec_t now)
     if (!membership_is_behind(c)) {
         return false;
     }
-    if (c->view_stale) {
+    if (c->out.view_stale) {
         membership_wake_by(c, now + USEC_PER_MSEC);
     } else if (!c->restore.is_noted) {
         c->restore.is_noted = membership_note(c, MEMBERSHIP_BEHIND, true);

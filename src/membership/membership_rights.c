@@ -19,7 +19,7 @@ membership_rights_heard(struct membership *c, const struct rights_news *news)
     }
     if (news->count > 0 && rights_news_digest(news) != c->self.rights) {
         c->rights.heard = *news;
-        c->view_stale = true;
+        c->out.view_stale = true;
     }
 }
 
@@ -86,15 +86,15 @@ membership_rights_step(struct membership *c, usec_t now)
     struct membership_rights *s = &c->rights;
     const char *operators = c->node != NULL ? node_rights_table(c->node)->operators : NULL;
 
-    c->view_stale |= c->view->rights.names != names_of(c);
+    c->out.view_stale |= c->view->rights.names != names_of(c);
     if (s->digest != c->self.rights || operators != s->operators) {
-        c->view_stale |= operators != s->operators;
+        c->out.view_stale |= operators != s->operators;
         s->operators = operators;
         c->self.operators = cluster_config_pools_digest(login_names_text(operators));
         c->self.rights = s->digest;
         membership_announce(c, now);
     }
-    if (s->may_differ && !c->view_stale && membership_is_due(c, s->call_at, now)) {
+    if (s->may_differ && !c->out.view_stale && membership_is_due(c, s->call_at, now)) {
         const struct view_node *other = other_find(c);
 
         s->may_differ = other != NULL;

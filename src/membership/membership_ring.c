@@ -81,7 +81,7 @@ entry_conclude(struct membership *c, const struct ring_entry *was, enum ring_sta
 static bool
 voters_know_better(const struct membership *c)
 {
-    const struct consensus_status *s = consensus_status(c->votes.consensus);
+    const struct consensus_status *s = consensus_status(c->consensus);
 
     return membership_is_voted(c) && s->has_majority && ring_plan_voter(&s->ring, c->self.id) < 0;
 }
@@ -413,7 +413,7 @@ joins_go_first(const struct membership *c)
 static void
 lost_step(struct membership *c, usec_t now)
 {
-    if (c->self.phase != PHASE_UP || c->view_stale || c->self.ready != c->view->next_ring_id ||
+    if (c->self.phase != PHASE_UP || c->out.view_stale || c->self.ready != c->view->next_ring_id ||
         !membership_others_ready(c) || membership_others_drain(c) || c->quorum.holds_ring ||
         membership_quorum_keeps_dead(c)) {
         return;

@@ -348,7 +348,7 @@ entry_resync(struct membership *c, usec_t now)
     const struct ring_entry *own = membership_self_entry(c);
 
     if (own && own->state == RING_REPLACED && c->view_ring_digest != c->digest) {
-        c->view_next = now; /* the choice needs the view of this ring */
+        c->out.view_next = now; /* the choice needs the view of this ring */
         membership_wake_by(c, now + 1);
         return;
     }
@@ -436,7 +436,7 @@ sync_step(struct membership *c, usec_t now)
     } else if (membership_slow_needs_resync(c)) {
         entry_resync(c, now);
     } else if (!membership_anti_entropy_has_copied(c) || membership_barrier_is_open(c) ||
-               c->applied_digest != c->digest || !membership_others_ready(c) || c->view_stale ||
+               c->applied_digest != c->digest || !membership_others_ready(c) || c->out.view_stale ||
                (own->state == RING_JOINING &&
                 (c->majority.state != MAJORITY_YES || c->quorum.holds_ring))) {
         return;
@@ -505,7 +505,7 @@ self_was_paused(struct membership *c, usec_t now)
     if (can_fail_over) {
         membership_wake_by(c, now + membership_scale_up(c, IDLE_MAX));
     }
-    c->view_stale |= c->paused != handled; /* the workers wait for a view */
+    c->out.view_stale |= c->paused != handled; /* the workers wait for a view */
     return c->paused != handled;
 }
 
@@ -518,7 +518,7 @@ membership_self_step(struct membership *c, usec_t now)
         if (membership_may_serve(c)) {
             /* A failover may have happened meanwhile. */
             membership_barrier_begin(c, c->self.id, false, now);
-            c->view_stale = true;
+            c->out.view_stale = true;
         } else if (c->self.phase == PHASE_SYNCING) {
             membership_anti_entropy_request(c, REASON_PAUSED, now);
         }

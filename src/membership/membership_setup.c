@@ -82,7 +82,7 @@ membership_new(const struct membership_config *config, usec_t now)
     }
     membership_ring_init(c, now);
     membership_self_init(c, now);
-    c->members_moved = c->keys_told = true;
+    c->out.members_moved = c->out.keys_told = true;
     return c;
 }
 
@@ -92,7 +92,7 @@ membership_free(struct membership *c)
     if (!c) {
         return;
     }
-    if (!c->view_given) {
+    if (!c->out.view_given) {
         view_free(c->view);
     }
     membership_complete_fini(c);
@@ -103,9 +103,9 @@ membership_free(struct membership *c)
     membership_rings_fini(&c->restore.saved);
     membership_rings_fini(&c->rings);
     membership_rings_fini(&c->disk.votes);
-    buf_free(&c->disk.bytes);
-    consensus_free(c->votes.consensus);
-    buf_free(&c->bytes);
+    buf_free(&c->out.votes);
+    consensus_free(c->consensus);
+    buf_free(&c->out.bytes);
     free(c->anti_entropy);
     free(c->absent.items);
     free(c->given_up.items);
@@ -114,10 +114,10 @@ membership_free(struct membership *c)
     free(c->unreachable.reports.items);
     free(c->barrier.confirmed.items);
     free(c->barrier.neighbours.items);
-    free(c->send.items);
-    free(c->sync.items);
-    free(c->tcp.items);
-    free(c->note.items);
+    free(c->out.send.items);
+    free(c->out.sync.items);
+    free(c->out.tcp.items);
+    free(c->out.note.items);
     free(c->message.items);
     free(c->info.items);
     free(c);

@@ -156,7 +156,7 @@ static bool
 demotion_is_due(const struct membership *c, usec_t now)
 {
     const struct ring_entry *own =
-        c->slow.verdict == SLOW_JUDGE_SLOW || c->slow.device != CLUSTER_DEVICE_OK ? entry_of_run(c)
+        c->work.slow == SLOW_JUDGE_SLOW || c->work.device != CLUSTER_DEVICE_OK ? entry_of_run(c)
                                                                                   : NULL;
     bool is_calm;
 
@@ -166,8 +166,8 @@ demotion_is_due(const struct membership *c, usec_t now)
         return false;
     }
     /* A resync that is under way already replaces the damaged values. */
-    if (c->slow.device > CLUSTER_DEVICE_SLOW) {
-        return (c->self.phase == PHASE_UP || c->slow.device == CLUSTER_DEVICE_FAILS) &&
+    if (c->work.device > CLUSTER_DEVICE_SLOW) {
+        return (c->self.phase == PHASE_UP || c->work.device == CLUSTER_DEVICE_FAILS) &&
                keys_have_other_owners(c);
     }
     return (c->slow.returned_at == 0 || now - c->slow.returned_at >= SLOW_JUDGE_TIME) &&
@@ -182,7 +182,7 @@ replacement_is_due(struct membership *c, usec_t now)
     usec_t after = SETTINGS_LIVE(c->settings->cluster.rereplicate_after);
     bool is_calm;
 
-    return c->slow.device == CLUSTER_DEVICE_FAILS && cluster_entry_is_demoted(entry_of_run(c)) &&
+    return c->work.device == CLUSTER_DEVICE_FAILS && cluster_entry_is_demoted(entry_of_run(c)) &&
            c->stop.stage == STOP_NONE && !c->taken && after != 0 &&
            membership_is_due(c, c->slow.worked_at + after, now) && keys_have_other_owners(c) &&
            ring_survey(c, &is_calm).nodes > membership_replicas(c) &&
@@ -208,7 +208,7 @@ join_is_put_off(struct membership *c, usec_t now)
         !membership_others_serve(c)) {
         return false;
     }
-    if (s->is_for_device && s->device == CLUSTER_DEVICE_FAILS) {
+    if (s->is_for_device && c->work.device == CLUSTER_DEVICE_FAILS) {
         return true;
     }
     if (s->is_demoted) {
@@ -221,7 +221,7 @@ join_is_put_off(struct membership *c, usec_t now)
     }
     s->replaced_since = c->paused - s->replaced_at > SERIES_GAP ? c->paused : s->replaced_since;
     s->replaced_at = c->paused;
-    return now - s->replaced_since >= SLOW_JUDGE_TIME && s->verdict != SLOW_JUDGE_BUSY &&
+    return now - s->replaced_since >= SLOW_JUDGE_TIME && c->work.slow != SLOW_JUDGE_BUSY &&
            ring_can_spare(c);
 }
 
@@ -244,7 +244,7 @@ demotion_follow(struct membership *c, bool is_demoted, usec_t now)
         }
     }
     s->is_demoted = is_demoted;
-    s->is_for_device = is_demoted && (s->is_for_device || s->device != CLUSTER_DEVICE_OK);
+    s->is_for_device = is_demoted && (s->is_for_device || c->work.device != CLUSTER_DEVICE_OK);
     if (is_demoted) {
         membership_anti_entropy_on_demoted(c);
     }
@@ -260,13 +260,13 @@ handover_announce(struct membership *c, bool hands_over, usec_t now)
     if (hands_over) {
         membership_takeover_begin(c, now);
     }
-    if (hands_over && !c->slow.is_demoted && c->slow.device != CLUSTER_DEVICE_OK) {
-        slow_note(c, SLOW_DEVICE, c->self.id, c->slow.device);
+    if (hands_over && !c->slow.is_demoted && c->work.device != CLUSTER_DEVICE_OK) {
+        slow_note(c, SLOW_DEVICE, c->self.id, (usec_t)c->work.device);
     } else if (hands_over && !c->slow.is_demoted) {
         slow_note(c, SLOW_SELF, c->self.id, c->node ? atomic_load(&c->node->slow.round_trip) : 0);
     }
     c->self.features ^= CLUSTER_SLOW;
-    c->view_stale = true;
+    c->out.view_stale = true;
     membership_announce(c, now);
 }
 
@@ -278,12 +278,12 @@ membership_slow_step(struct membership *c, usec_t now)
     if (c->node) {
         peers_note(c, &c->node->slow);
     }
-    if (c->slow.verdict != SLOW_JUDGE_NORMAL || membership_is_late(c, now) ||
-        c->slow.device == CLUSTER_DEVICE_SLOW || c->slow.device == CLUSTER_DEVICE_FAILS) {
+    if (c->work.slow != SLOW_JUDGE_NORMAL || membership_is_late(c, now) ||
+        c->work.device == CLUSTER_DEVICE_SLOW || c->work.device == CLUSTER_DEVICE_FAILS) {
         c->slow.slow_at = now;
     }
     c->slow.slow_at = c->paused > c->slow.slow_at ? c->paused : c->slow.slow_at;
-    c->slow.worked_at = c->slow.device != CLUSTER_DEVICE_FAILS ? now : c->slow.worked_at;
+    c->slow.worked_at = c->work.device != CLUSTER_DEVICE_FAILS ? now : c->slow.worked_at;
     is_out = join_is_put_off(c, now);
     if (is_out && !c->slow.is_demoted) {
         slow_note(c, SLOW_STAYS_OUT, c->self.id, 0);
@@ -298,7 +298,7 @@ membership_slow_step(struct membership *c, usec_t now)
         membership_self_propose(c, CHANGE_DEMOTE, RING_REPLACED, now);
         return true;
     }
-    if (!is_due || (c->self.phase == PHASE_UP && c->slow.device == CLUSTER_DEVICE_OK &&
+    if (!is_due || (c->self.phase == PHASE_UP && c->work.device == CLUSTER_DEVICE_OK &&
                     membership_takeover_is_due(c, now))) {
         return is_out;
     }

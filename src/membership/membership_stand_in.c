@@ -54,7 +54,7 @@ membership_stand_in_step(struct membership *c)
     bool was_complete = c->stand_in.is_complete;
 
     c->stand_in.is_complete = ring_is_complete(c);
-    c->view_stale |= c->stand_in.is_complete && !was_complete; /* for is_unchanged */
+    c->out.view_stale |= c->stand_in.is_complete && !was_complete; /* for is_unchanged */
     if (c->stand_in.is_complete) {
         c->stand_in.last_ring = ring_name(c->view);
     }

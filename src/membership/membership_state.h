@@ -11,6 +11,7 @@
 #include "cluster/swim.h"
 #include "cluster/view.h"
 #include "membership/gossip_crypto.h"
+#include "membership/membership.h"
 #include "node/core/slow_nodes.h"
 #include "settings/settings.h"
 #include "types/metrics.h"
@@ -55,7 +56,6 @@ membership_addr_is(const struct addr *a, const struct addr *b)
 
 /* See membership_votes.c. */
 struct membership_votes {
-    struct consensus   *consensus;
     struct vote_ring    ring;    /* the agreed ring that the entries in use come from */
     uint64_t            draft;   /* how often they have been changed without the voters */
     struct ring_changes request; /* open */
@@ -99,10 +99,9 @@ struct membership_rights {
 struct membership_disk {
     struct membership_rings votes;        /* of its last run */
     bool                    may_resume;   /* they are valid, and not in use yet */
-    uint64_t                given, saved; /* consensus_status.save: to the driver, and by it */
+    uint64_t                given;        /* consensus_status.save, to the driver */
     uint64_t                unsaved;      /* consensus_status.unsaved, when last checked */
     usec_t                  note_next;
-    struct buf              bytes;        /* output of the current call */
 };
 
 /* Why this node changes its own ring entry. */
@@ -171,9 +170,7 @@ enum stop_stage {
 /* membership_takeover.c */
 struct membership_takeover {
     usec_t   began;    /* the stop or demotion */
-    uint64_t done;     /* membership_progress.taken_over */
-    uint64_t earlier;  /* the same when it began */
-    usec_t   asked_at; /* membership_progress.fetched_at */
+    uint64_t earlier;  /* membership_progress.taken_over when it began */
     bool     is_given_up;
 };
 
@@ -183,17 +180,14 @@ struct membership_stop {
     usec_t              deadline;       /* of the whole stop */
     usec_t              until;          /* timeout of the stage */
     unsigned            noted;          /* enum membership_unfinished, as bits: reported for it */
-    uint64_t            unacked;        /* membership_progress.unacked, */
-    usec_t              acked_at;       /* ... and when it last changed */
+    usec_t              acked_at;       /* when membership_progress.unacked last changed */
     bool                is_done;
     bool                is_early;       /* it began before this node had joined */
     bool                has_drained;    /* its drain has ended while other nodes still drain */
     bool                offers_last;    /* it offers records that no other node may have */
     bool                offers_dropped; /* ... or those that a replica has missed */
-    usec_t              dropped_at;     /* membership_progress.dropped_at */
     struct membership_takeover takeover;
     usec_t              moved_at;       /* the last progress that has moved the timeouts */
-    uint64_t            restart;        /* cluster_restart_bits() to announce */
     unsigned            others;         /* nodes that had announced a stop at the last check */
     unsigned            polls;          /* times the other nodes were polled since */
     unsigned            unanswered;     /* answers that the last poll still lacks, */
@@ -284,7 +278,6 @@ struct membership_quorum {
     usec_t                 step;       /* of the time of day, at its last question */
     usec_t                 lease_until; /* as the workers know it */
     uint64_t               doubts, doubt_view; /* their number, and the first view with it */
-    uint64_t               seen;       /* membership_progress.seen */
     uint64_t               version;    /* another node's clock, to follow; 0: none */
     usec_t                 version_at;
     bool                   holds_ring; /* absent nodes have the only records of quorum keys */
@@ -303,8 +296,6 @@ struct membership_complete {
 
 /* See membership_slow.c. */
 struct membership_slow {
-    enum slow_judge_verdict verdict;
-    enum cluster_device     device;
     bool                    is_for_device; /* its device has had a fault during this demotion */
     bool                    is_demoted;  /* at the last step: by its entry, or it has none */
     bool                    is_needed;   /* it returns, or has returned, before its pause is over */
@@ -341,6 +332,30 @@ struct membership_unreachable {
     usec_t                 late_until;    /* reports may be about a pause until then */
 };
 
+/* What the parts ask of the driver, and of the end of the call. Any part may write it. */
+struct membership_outbox {
+    /* Emptied at the start of each call. */
+    struct buf bytes;            /* the datagrams, concatenated */
+    struct membership_list send; /* struct membership_datagram */
+    struct membership_list sync; /* struct addr */
+    struct membership_list tcp;  /* struct swim_tcp */
+    struct membership_list note; /* struct membership_event */
+    struct buf votes;            /* to save */
+    usec_t wake_at;              /* of all timers except swim's */
+    /* Kept until a step has acted on it. */
+    bool view_stale;    /* a new view is needed, */
+    usec_t view_next;   /* ... at this time or later, */
+    usec_t view_soon;   /* ... or at this one after a member has died */
+    bool view_given;    /* the driver owns the latest view */
+    bool members_moved; /* the gauges need an update */
+    bool tell_ready;    /* self.ready or self.first_run has to be announced */
+    bool keys_new;      /* the driver has not seen the key ring yet */
+    bool keys_told;     /* the others know whether this node has saved it */
+    /* Of all packets. */
+    uint64_t sequence;   /* of the one that was sent last */
+    usec_t differs_next; /* see MEMBERSHIP_DIFFERS_EVERY */
+};
+
 struct membership {
     struct node            *node;   /* may be NULL */
     struct heartbeat       *heartbeat; /* may be NULL */
@@ -349,10 +364,10 @@ struct membership {
     struct metrics         *metrics;
     struct rng              rng;
     struct swim            *swim;
+    struct consensus       *consensus;
     struct ring_entries    *ops;
     struct member_info      self;   /* as last passed to swim */
     uint16_t                label;
-    uint64_t                sequence;   /* of the packet sent last */
     bool                    joined;     /* another node's full state was received */
     bool                    isolated;
     bool                    is_own_seed; /* its seeds include its own address */
@@ -396,29 +411,15 @@ struct membership {
     struct gossip_crypto *crypto;    /* NULL: nothing is encrypted */
     /* id of the key that decrypted the current packet; 0: plaintext */
     uint64_t              opened_by;
-    bool                  keys_new;  /* the driver has not seen the key ring yet */
-    bool                  keys_told; /* the others know whether this node has saved it */
-    bool     tell_ready;     /* self.ready or self.first_run has to be announced */
     /* Views. */
     struct view *view;             /* the latest; owned by the driver once view_given */
     uint64_t     view_ring_digest; /* digest of the shared ring entries that it was built from */
     uint64_t     applied_digest;   /* the same of the view that all threads have applied */
-    bool         view_given;       /* to the driver */
-    bool         view_stale;
-    usec_t       view_next;        /* earliest time for the next view */
-    usec_t       view_soon;        /* the same after a member has died */
     /* Rate limits of events. */
     usec_t sealed_next, foreign_next, bad_next, conflict_next, accused_next, refused_next;
     usec_t stranger_next;
-    usec_t differs_next;  /* see MEMBERSHIP_DIFFERS_EVERY */
-    bool   members_moved; /* the gauges need an update */
-    /* Output of the current call. */
-    struct buf  bytes;  /* the datagrams, concatenated */
-    struct membership_list send;     /* struct membership_datagram */
-    struct membership_list sync;     /* struct addr */
-    struct membership_list tcp;      /* struct swim_tcp */
-    struct membership_list note;     /* struct membership_event */
-    usec_t      wake_at;     /* of all timers except swim's */
+    struct membership_progress work; /* the latest report */
+    struct membership_outbox   out;
     usec_t      swim_wake;
     usec_t      ring_ran, ring_wake; /* the steps of majority and ring: last time, next timer */
     bool        is_routine;  /* this call leaves out the steps that visit all members */

@@ -103,5 +103,5 @@ membership_stopped_restart_bits(const struct membership *c)
 {
     uint64_t least = cluster_restart_bits(others_have_room(c) ? USEC_PER_SEC : FULL_RESTART);
 
-    return c->settings->disk.data_dir[0] && least > c->stop.restart ? least : c->stop.restart;
+    return c->settings->disk.data_dir[0] && least > c->work.restart ? least : c->work.restart;
 }

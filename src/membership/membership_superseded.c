@@ -101,7 +101,7 @@ membership_superseded_heard(struct membership *c, const struct gossip_message *m
         : known->incarnation == news.incarnation ? news.former_size < known->former_size
                                                  : news.incarnation > known->incarnation) {
         death_put(c, news);
-        c->view_stale = true;
+        c->out.view_stale = true;
     }
 }
 

@@ -146,7 +146,7 @@ state_add_entries(const struct ring_entries *ops, enum gossip_kind kind, struct 
 static bool
 state_add_ring(const struct membership *c, const struct ring_entries *used, struct buf *out)
 {
-    const struct consensus_status *s = consensus_status(c->votes.consensus);
+    const struct consensus_status *s = consensus_status(c->consensus);
     struct vote_message vote = { .kind = VOTE_NEWS, .flags = VOTE_FACTS,
                                  .ring = c->facts.replaced };
     struct gossip_message news = { .kind = GOSSIP_VOTE, .vote = &vote }, rules;
@@ -197,7 +197,7 @@ state_open(struct membership *c, uint64_t run, struct buf *out)
         .identity = membership_identity(c),
         .from = c->self.id,
         .nonce = run,
-        .sequence = ++c->sequence,
+        .sequence = ++c->out.sequence,
     };
 
     return gossip_codec_append_header(&h, out);
@@ -274,8 +274,8 @@ membership_write_clean_stop(const struct membership *c, struct buf *out)
 bool
 membership_sync_write_votes(struct membership *c, struct buf *out)
 {
-    const struct consensus_status *s = consensus_status(c->votes.consensus);
-    struct vote_message votes = consensus_votes(c->votes.consensus);
+    const struct consensus_status *s = consensus_status(c->consensus);
+    struct vote_message votes = consensus_votes(c->consensus);
     struct gossip_message message[MEMBERSHIP_VOTE_MAX];
     size_t count = votes.ring.generation != 0 ? membership_votes_messages(&votes, message) : 0;
     bool ok = state_open(c, s->voter_run, out) &&

@@ -20,7 +20,7 @@ membership_takeover_begin(struct membership *c, usec_t now)
     t->began = now;
     t->is_given_up = false;
     if (!(c->self.features & CLUSTER_SLOW)) { /* else the others go on, and report only once */
-        t->earlier = t->done;
+        t->earlier = c->work.taken_over;
     }
 }
 
@@ -30,9 +30,7 @@ membership_takeover_on_progress(struct membership *c, const struct membership_pr
 {
     usec_t moved_at = (usec_t)work->moved_at;
 
-    c->stop.takeover.done = work->taken_over;
-    c->stop.takeover.asked_at = (usec_t)work->fetched_at;
-    c->stop.restart = work->restart;
+    c->stop.acked_at = work->unacked != c->work.unacked ? now : c->stop.acked_at;
     if (c->stop.stage > STOP_ANNOUNCED && moved_at > c->stop.moved_at && now < c->stop.until &&
         settings_stop_is_elastic(c->settings)) {
         usec_t timeout = settings_drain_timeout(c->settings), until = moved_at + timeout;
@@ -70,14 +68,14 @@ membership_takeover_is_due(struct membership *c, usec_t now)
 {
     const struct settings_cluster *set = &c->settings->cluster;
     struct membership_takeover *t = &c->stop.takeover;
-    usec_t heard = t->asked_at > t->began ? t->asked_at : t->began;
+    usec_t heard = (usec_t)c->work.fetched_at > t->began ? (usec_t)c->work.fetched_at : t->began;
     usec_t silent = heard + SETTINGS_LIVE(set->peer_timeout) + SILENCE;
     usec_t moved = c->stop.moved_at > t->began ? c->stop.moved_at : t->began;
     usec_t limit =
         moved + (c->stop.stage == STOP_NONE ? SLOW_WAIT : settings_drain_timeout(c->settings) / 2);
     struct membership_event *n;
 
-    if (t->is_given_up || t->done - t->earlier >= takers_count(c->view)) {
+    if (t->is_given_up || c->work.taken_over - t->earlier >= takers_count(c->view)) {
         return false;
     }
     if (!membership_is_due(c, silent < limit ? silent : limit, now)) {

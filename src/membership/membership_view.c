@@ -138,11 +138,11 @@ quorum_metrics_set(struct membership *c, const struct view *v)
 void
 membership_view_set(struct membership *c, struct view *v)
 {
-    if (!c->view_given) {
+    if (!c->out.view_given) {
         view_free(c->view);
     }
     c->view = v;
-    c->view_given = false;
+    c->out.view_given = false;
     metric_set(c->metrics, M_CLUSTER_VIEW, (int64_t)v->number);
     quorum_metrics_set(c, v);
 }
@@ -156,7 +156,7 @@ membership_view_take(struct membership *c, struct view *v)
     view_instruct(c, v);
     membership_view_set(c, v);
     /* While it joins, an announcement would replace the digest of its last run. */
-    c->tell_ready |= ready != c->self.ready && c->self.phase != PHASE_JOINING &&
+    c->out.tell_ready |= ready != c->self.ready && c->self.phase != PHASE_JOINING &&
                      (ready == 0 || v->next_ring_id != v->ring_id);
     metric_set(c->metrics, M_CLUSTER_DEAD, view_dead_count(v));
 }
@@ -171,8 +171,8 @@ membership_view_init(struct membership *c)
 struct view *
 membership_first_view(struct membership *c)
 {
-    assert(!c->view_given);
-    c->view_given = true;
+    assert(!c->out.view_given);
+    c->out.view_given = true;
     return c->view;
 }
 
@@ -182,7 +182,7 @@ membership_view_step(struct membership *c, usec_t now)
     struct ring_entries *local;
     struct view *v;
 
-    if (!c->view_stale || !membership_is_due(c, c->view_next, now)) {
+    if (!c->out.view_stale || !membership_is_due(c, c->out.view_next, now)) {
         return;
     }
     membership_dead_keep(c, now);
@@ -195,8 +195,8 @@ membership_view_step(struct membership *c, usec_t now)
     if (!v || !membership_quorum_on_view(c, v, now)) {
         view_free(v);
         metric_add(c->metrics, M_MALLOC_FAILS, 1);
-        c->view_next = now + USEC_PER_SEC;
-        membership_wake_by(c, c->view_next);
+        c->out.view_next = now + USEC_PER_SEC;
+        membership_wake_by(c, c->out.view_next);
         return;
     }
     v->orphans = view_has_orphans(v);
@@ -211,9 +211,9 @@ membership_view_step(struct membership *c, usec_t now)
     membership_stand_in_on_view(c, v, now);
     c->view_ring_digest = c->digest;
     membership_view_take(c, v);
-    c->view_stale = false;
-    c->view_soon = now + VIEW_PER_NODE * v->count;
+    c->out.view_stale = false;
+    c->out.view_soon = now + VIEW_PER_NODE * v->count;
     /* Ring changes, barriers and deaths do not wait for this. */
-    c->view_next = c->view_soon + VIEW_EVERY +
+    c->out.view_next = c->out.view_soon + VIEW_EVERY +
                    (swim_alive(c->swim) >= VIEW_CROWD ? membership_exchange_pause(c) : 0);
 }

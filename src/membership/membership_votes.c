@@ -21,7 +21,7 @@
 static const struct consensus_status *
 status_of(const struct membership *c)
 {
-    return consensus_status(c->votes.consensus);
+    return consensus_status(c->consensus);
 }
 
 /* -- messages ---------------------------------------------------------------------------------- */
@@ -122,7 +122,7 @@ self_is_newcomer(const struct membership *c, const struct vote_ring *was, usec_t
                       (was == &c->votes.ring &&
                        membership_votes_is_premature(c, was, c->ops, status_of(c)->entries, now)))
                : c->self.phase == PHASE_JOINING && is_alone &&
-                     !consensus_is_founder(c->votes.consensus, cluster);
+                     !consensus_is_founder(c->consensus, cluster);
 }
 
 /* Uses a copy of these entries, with the changes. draft: 0 if they are the agreed ones. */
@@ -165,7 +165,7 @@ ring_follow(struct membership *c, usec_t now)
 {
     const struct consensus_status *s = status_of(c);
     bool is_back = c->votes.draft != 0 && c->majority.state == MAJORITY_YES &&
-                   s->has_majority && !c->view_stale;
+                   s->has_majority && !c->out.view_stale;
 
     if (is_back || ring_plan_order(&s->ring, &c->votes.ring) != 0) {
         ring_use(c, s->entries, NULL, 0, now);
@@ -225,7 +225,7 @@ cluster_stays(struct membership *c, const struct vote_ring *r, const struct ring
            running_count(c, s->entries) > 1 && c->self.search == SEARCH_DONE &&
            !membership_votes_is_premature(c, &s->ring, s->entries, entries, now) &&
            running_count(c, s->entries) > running_count(c, entries) &&
-           consensus_outrank(c->votes.consensus, r);
+           consensus_outrank(c->consensus, r);
 }
 
 void
@@ -240,7 +240,7 @@ membership_votes_learn(struct membership *c, const struct membership_rings *hear
     if (cluster_stays(c, &vote->ring, agreed, now)) {
         return;
     }
-    consensus_learn(c->votes.consensus, &vote->ring, agreed, now);
+    consensus_learn(c->consensus, &vote->ring, agreed, now);
     if (vote->number != 0 && vote->number < VOTE_NUMBER_MAX / 2 && vote->digest == digest &&
         self_is_cut_off(c) && ring_plan_order(&vote->ring, &status_of(c)->ring) == 0 &&
         (ring_plan_order(&vote->ring, &c->votes.ring) != 0 || vote->number > c->votes.draft ||
@@ -264,7 +264,7 @@ membership_votes_received(struct membership *c, struct vote_voter from,
     }
     membership_disk_resume(c, &vote.ring, now);
     membership_quorum_on_version(c, vote.version, now);
-    consensus_receive(c->votes.consensus, from, &vote, now);
+    consensus_receive(c->consensus, from, &vote, now);
     ring_follow(c, now);
 }
 
@@ -283,7 +283,7 @@ membership_votes_found(struct membership *c, const struct ring_changes *changes,
     }
     c->votes.now = now;
     first = ring_entries_copy(c->ops, changes);
-    ok = first && consensus_found(c->votes.consensus, &c->facts.replaced, first, now);
+    ok = first && consensus_found(c->consensus, &c->facts.replaced, first, now);
     ring_entries_free(first);
     metric_add(c->metrics, M_MALLOC_FAILS, !ok);
     if (ok) {
@@ -322,7 +322,7 @@ draft_step(struct membership *c, usec_t now)
         return; /* only the voters change the cluster's settings; the request expires */
     }
     if (c->votes.request.count > 0 && self_is_cut_off(c) && !status_of(c)->is_founding &&
-        !c->view_stale && membership_is_due(c, at, now)) {
+        !c->out.view_stale && membership_is_due(c, at, now)) {
         ring_use(c, c->ops, &c->votes.request, c->votes.draft + 1, now);
     }
 }
@@ -345,14 +345,14 @@ void
 membership_votes_step(struct membership *c, usec_t now)
 {
     struct membership_votes *v = &c->votes;
-    bool is_current = !c->view_stale && membership_majority_decides(c, now);
+    bool is_current = !c->out.view_stale && membership_majority_decides(c, now);
     /* A node that waits for the others after a restart may not have the latest ring yet. */
     bool is_entering = c->self.phase != PHASE_JOINING || v->request.count > 0;
     struct consensus_report report = {
         .request = v->draft == 0 ? &v->request : NULL,
         .founds = is_entering && is_current && !c->settings->cluster.witness ? c->ops : NULL,
         .is_restored = c->restore.is_told && c->self.phase == PHASE_JOINING,
-        .saved = c->disk.saved,
+        .saved = c->work.votes_saved,
     };
 
     if (c->facts.in_use) {
@@ -375,7 +375,7 @@ membership_votes_step(struct membership *c, usec_t now)
     membership_quorum_report(c, &report, now);
     report.saves = c->self.voter_run != 0 && report.uses_leases;
     v->now = now;
-    membership_wake_by(c, consensus_step(v->consensus, &report, now));
+    membership_wake_by(c, consensus_step(c->consensus, &report, now));
     ring_follow(c, now);
     draft_step(c, now);
 }
@@ -388,6 +388,6 @@ membership_votes_init(struct membership *c, usec_t now)
                                        .fetch = ring_fetch,
                                        .arg = c };
 
-    c->votes.consensus = consensus_new(&config, now);
-    return c->votes.consensus != NULL;
+    c->consensus = consensus_new(&config, now);
+    return c->consensus != NULL;
 }

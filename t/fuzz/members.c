@@ -183,7 +183,7 @@ message_put(struct script *s, char *out, size_t size)
 static struct vote_ring
 ring_take(struct script *s, const struct ring_changes *changes)
 {
-    const struct consensus_status *own = consensus_status(s->control->votes.consensus);
+    const struct consensus_status *own = consensus_status(s->control->consensus);
     struct ring_entries *entries = ring_entries_copy(own->entries, changes);
     struct vote_ring r = own->ring;
     uint8_t bits = byte_take(s), voters = bits & 4 || r.voter_count == 0 ? byte_take(s) : 0;
@@ -210,7 +210,7 @@ ring_take(struct script *s, const struct ring_changes *changes)
 static size_t
 vote_put(struct script *s, char *out, size_t size)
 {
-    const struct consensus *own = s->control->votes.consensus;
+    const struct consensus *own = s->control->consensus;
     uint8_t bits = byte_take(s);
     struct ring_changes changes = { .count = 0 };
     struct vote_message vote = { .kind = (enum vote_kind)(byte_take(s) % VOTE_KINDS),

@@ -145,7 +145,7 @@ put_control(struct paper *p, const struct membership *c, const struct swim *s)
 {
     const struct membership_anti_entropy *a = c->anti_entropy;
     const bool flags[] = {
-        c->joined, a->ring_missed, a->copied, a->caught_up, c->view_stale, a->misses_some,
+        c->joined, a->ring_missed, a->copied, a->caught_up, c->out.view_stale, a->misses_some,
         a->had_gap, c->stop.is_done, c->stop.has_drained, c->stop.offers_last,
         c->stop.offers_dropped,
     };

@@ -204,7 +204,7 @@ do_timeout(struct world *w, int i)
     w->left.timeouts--;
     c = &world_own(w, i)->control;
     c->majority.state = MAJORITY_NO;
-    c->view_stale = true;
+    c->out.view_stale = true;
     node_control(w, i);
     return true;
 }

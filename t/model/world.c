@@ -143,9 +143,9 @@ world_time(const struct world *w)
 static void
 control_due(struct membership *c, usec_t now)
 {
-    c->due = c->view_next = c->view_soon = c->defend_next = c->facts.tell_next = 0;
+    c->due = c->out.view_next = c->out.view_soon = c->defend_next = c->facts.tell_next = 0;
     c->ring_changed_at = c->majority.skips_until = c->slept_until = c->taken_until = 0;
-    c->resync_next = c->forget_next = c->differs_next = c->majority.poll_next = LATER;
+    c->resync_next = c->forget_next = c->out.differs_next = c->majority.poll_next = LATER;
     c->barrier.ask_at = 0;
     c->stop.deadline = LATER;
     c->stop.acked_at = now;
@@ -187,7 +187,7 @@ control_break(struct membership *c)
     if (membership_barrier_is_open(c) && (model.without == RULE_AGREE ||
                        (model.without == RULE_TOLD && c->self.phase == PHASE_SYNCING))) {
         c->barrier.state = BARRIER_PASSED;
-        c->view_stale = true;
+        c->out.view_stale = true;
     }
     if (model.without == RULE_COPY && c->self.phase == PHASE_UP &&
         c->change.kind == CHANGE_RESYNC) {
@@ -256,7 +256,7 @@ node_control(struct world *w, int i)
         control_obey(w, i, &out);
         if (digest == c->digest && view == c->view && phase == c->self.phase &&
             agreed == !membership_barrier_is_open(c) && copied == n->anti_entropy.copied &&
-            !c->view_stale) {
+            !c->out.view_stale) {
             break;
         }
     }
@@ -348,9 +348,9 @@ node_start(struct world *w, int i, bool alone)
         old_release_act(c, MEMBER_LEVEL, MODEL_START);
     }
     n->control = *c;
-    n->consensus = *c->votes.consensus;
-    n->control.votes.consensus = &n->consensus;
-    consensus_free(c->votes.consensus);
+    n->consensus = *c->consensus;
+    n->control.consensus = &n->consensus;
+    consensus_free(c->consensus);
     n->anti_entropy = *c->anti_entropy;
     n->control.anti_entropy = &n->anti_entropy;
     free(c->anti_entropy);
@@ -363,7 +363,7 @@ node_start(struct world *w, int i, bool alone)
     n->made = calloc(1, sizeof *n->made);
     assert(n->made);
     *n->made = (struct sight){ n->control.view, 1 };
-    n->control.view_given = true;
+    n->control.out.view_given = true;
     for (unsigned k = 0; k < model.workers; k++) {
         sight_use(&n->lives[k], n->made);
         n->copied[k] = 0;
@@ -398,10 +398,17 @@ node_end(struct node *n)
     ring_entries_free(c->ops);
     membership_rings_fini(&c->restore.saved);
     membership_rings_fini(&c->rings);
-    buf_free(&c->bytes);
-    struct membership_list *lists[] = { &c->absent, &c->send, &c->sync, &c->tcp, &c->note,
-                                        &c->message, &c->info, &c->majority.heard,
-                                        &c->barrier.confirmed, &c->barrier.neighbours,
+    buf_free(&c->out.bytes);
+    struct membership_list *lists[] = { &c->absent,
+                                        &c->out.send,
+                                        &c->out.sync,
+                                        &c->out.tcp,
+                                        &c->out.note,
+                                        &c->message,
+                                        &c->info,
+                                        &c->majority.heard,
+                                        &c->barrier.confirmed,
+                                        &c->barrier.neighbours,
                                         &c->superseded.deaths };
 
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
@@ -437,14 +444,14 @@ node_copy(const struct node *was)
     c = &n->control;
     c->anti_entropy = &n->anti_entropy;
     c->swim = &n->swim;
-    c->bytes = (struct buf){ 0 };
-    c->absent = c->send = c->sync = c->tcp = c->note = c->message = c->info =
+    c->out.bytes = (struct buf){ 0 };
+    c->absent = c->out.send = c->out.sync = c->out.tcp = c->out.note = c->message = c->info =
         (struct membership_list){ 0 };
     c->barrier.confirmed = ids_copy(c, &was->control.barrier.confirmed);
     c->barrier.neighbours = ids_copy(c, &was->control.barrier.neighbours);
     c->majority.heard = ids_copy(c, &was->control.majority.heard);
     c->superseded = (struct membership_superseded){ .size = 0 }; /* only reports use it */
-    c->votes.consensus = &n->consensus;
+    c->consensus = &n->consensus;
     c->ops = ring_entries_copy(was->control.ops, NULL);
     /* No modelled node restarts with records. */
     if (!c->ops || !membership_rings_init(&c->restore.saved) || !membership_rings_init(&c->rings)) {

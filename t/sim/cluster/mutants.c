@@ -209,9 +209,9 @@ __wrap_membership_self_step(struct membership *c, usec_t now)
         c->barrier.state = BARRIER_PASSED;
     }
     /* The voters tell all nodes at once. A slow former primary is what the barrier is for. */
-    if (run_current && run_current->mutant == MUTANT_HASTY && c->view_stale &&
+    if (run_current && run_current->mutant == MUTANT_HASTY && c->out.view_stale &&
         view_is_serving(c->view) && !cluster_entry_is_serving(membership_self_entry(c))) {
-        c->view_next = c->ring_changed_at + 50 * USEC_PER_MSEC;
+        c->out.view_next = c->ring_changed_at + 50 * USEC_PER_MSEC;
     }
 }
 

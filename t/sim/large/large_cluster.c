@@ -515,8 +515,8 @@ node_introduce(struct large_cluster *c, struct membership *m, const struct swim_
     view_free(m->view);
     m->view = NULL;
     need(membership_view_init(m) ? m : NULL);
-    m->view_stale = true; /* the next view tells the consensus of the members */
-    consensus_learn(m->votes.consensus, ring, m->ops, c->now);
+    m->out.view_stale = true; /* the next view tells the consensus of the members */
+    consensus_learn(m->consensus, ring, m->ops, c->now);
     m->votes.ring = *ring;
 }
 

@@ -10,7 +10,7 @@ TestSuite(membership_disk, .init = setup, .fini = teardown);
 static const struct consensus_status *
 status(int i)
 {
-    return consensus_status(world.node[i].control->votes.consensus);
+    return consensus_status(world.node[i].control->consensus);
 }
 
 static bool

@@ -251,7 +251,7 @@ Test(membership_quorum, doubt_ends_once_the_keys_at_all_and_quorum_are_compared)
     }
     stop(4);
     pass(10 * SEC);
-    consensus_doubt(world.node[0].control->votes.consensus);
+    consensus_doubt(world.node[0].control->consensus);
     world.node[0].wake = world.now;
     pass(SEC);
     expect_all_ready();
@@ -724,7 +724,7 @@ Test(membership_quorum, handover_counts_although_a_new_view_is_due)
         cr_assert(lt(int, i, 200000));
         pass(MSEC / 20);
     }
-    world.node[4].control->view_stale = true;
+    world.node[4].control->out.view_stale = true;
     for (int i = 0; c->barrier.state != BARRIER_PASSED; i++) {
         cr_assert(lt(int, i, 200000));
         pass(MSEC / 20);
@@ -742,7 +742,7 @@ Test(membership_quorum, view_that_skips_nodes_ends_the_verification)
     struct consensus *c;
 
     quorum_cluster(3, "3");
-    c = world.node[0].control->votes.consensus;
+    c = world.node[0].control->consensus;
     cr_assert(c->status.is_verified);
     cr_assert(zero(int, consensus_set_members(c, c->voter.members, c->status.ring.digest + 1)));
     cr_expect(not(c->status.is_verified));
@@ -756,12 +756,12 @@ Test(membership_quorum, reports_of_another_series_do_not_count)
     struct consensus *c;
 
     quorum_cluster(3, "3");
-    c = world.node[0].control->votes.consensus;
+    c = world.node[0].control->consensus;
     ask.ring = later = c->status.ring;
     ask.digest = later.digest;
     later.generation++;
     cr_assert(eq(u64, c->voter.peer[1].digest, later.digest));
     consensus_learn(c, &later, world.node[0].control->ops, world.now);
-    consensus_receive(c, world.node[1].control->votes.consensus->config.self, &ask, world.now);
+    consensus_receive(c, world.node[1].control->consensus->config.self, &ask, world.now);
     cr_expect(voter_conflicts(&c->voter, 1, later.digest, world.now));
 }

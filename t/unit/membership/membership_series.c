@@ -10,7 +10,7 @@ TestSuite(membership_series, .init = setup, .fini = teardown);
 static bool
 has_lease(int i)
 {
-    return consensus_status(world.node[i].control->votes.consensus)->lease_until > world.now;
+    return consensus_status(world.node[i].control->consensus)->lease_until > world.now;
 }
 
 static void

@@ -143,7 +143,7 @@ Test(membership_votes, request_based_on_an_earlier_ring_is_dropped)
     pass(10 * SEC);
     cr_assert(not(shown(0, 2)->serving));
     world.node[0].noted[MEMBERSHIP_RING] = 0;
-    consensus_receive(world.node[0].control->votes.consensus,
+    consensus_receive(world.node[0].control->consensus,
                       (struct vote_voter){ id_of(0), world.node[0].self.nonce }, &late, world.now);
     world.node[0].wake = world.now;
     pass(SEC);
@@ -158,7 +158,7 @@ Test(membership_votes, request_that_changes_nothing_starts_no_epoch)
     cluster(2);
     same.ring = *ring_of(0);
     cr_assert(ring_changes_add(&changes, membership_self_entry(world.node[1].control)));
-    consensus_receive(world.node[0].control->votes.consensus,
+    consensus_receive(world.node[0].control->consensus,
                       (struct vote_voter){ id_of(1), world.node[1].self.nonce }, &same, world.now);
     world.node[0].wake = world.now;
     pass(SEC);
