@@ -132,10 +132,10 @@ membership_announce(struct membership *c, usec_t now)
 {
     struct member_info said = c->self;
 
-    if (c->unreachable.state == UNREACHABLE_OUT) {
+    if (c->life.reach == UNREACHABLE_OUT) {
         return; /* a new incarnation would end its death */
     }
-    said.phase = c->stop.stage == STOP_ANNOUNCED ? PHASE_DRAINING : said.phase;
+    said.phase = c->life.stage == STOP_ANNOUNCED ? PHASE_DRAINING : said.phase;
     membership_swim_step(c, &(struct swim_event){ .kind = SWIM_INFO, .info = &said }, now);
 }
 
@@ -188,15 +188,20 @@ membership_begin(struct membership *c)
 static void
 ring_steps_run(struct membership *c, usec_t now)
 {
+    struct membership_barrier_end end;
+
     if (!c->is_routine) {
         membership_votes_expire(c, now);
         membership_majority_step(c, now);
-        membership_ring_step(c, now);
+        membership_failover_step(c, now);
         c->ring_ran = now;
         c->ring_wake = c->out.wake_at;
     }
     membership_wake_by(c, c->ring_wake);
     membership_self_step(c, now);
+    if (membership_barrier_step(c, membership_anti_entropy_was_away(c), now, &end)) {
+        membership_view_on_barrier(c, end, now);
+    }
     membership_unreachable_step(c, now);
     isolation_step(c);
     membership_clock_step(c, now);
@@ -243,7 +248,7 @@ steps_run(struct membership *c, usec_t now)
         membership_ring_announce(c, now); /* other nodes may be waiting for it */
     }
     membership_barrier_answer(c);
-    membership_barrier_ask(c, now);
+    membership_barrier_ask(c, membership_anti_entropy_was_away(c), now);
 }
 
 static void
@@ -383,27 +388,17 @@ void
 membership_report_progress(struct membership *c, const struct membership_progress *work, usec_t now,
                            struct membership_out *out)
 {
-    struct view *v = NULL;
-
     membership_begin(c);
-    membership_takeover_on_progress(c, work, now);
+    membership_deadline_on_progress(c, work, now);
     c->work = *work;
-    if (work->adopted >= c->view->number) {
-        c->applied_digest = c->view_ring_digest;
-    }
+    membership_ring_on_progress(c);
     membership_anti_entropy_on_progress(c, work, now);
     if (work->was_full != 0 && !(c->self.features & CLUSTER_PARTIAL)) {
         c->self.features |= CLUSTER_PARTIAL;
         c->out.view_stale = true;
         membership_announce(c, now);
     }
-    if (membership_anti_entropy_is_swept(c, work->swept)) {
-        v = view_copy(c->view, c->view->number + 1);
-    }
-    if (v) {
-        view_forget_past(v);
-        membership_view_take(c, v);
-    }
+    membership_view_on_progress(c);
     membership_swim_step(c, &(struct swim_event){ .kind = SWIM_TICK }, now);
     c->is_routine = call_is_routine(c, now);
     membership_finish(c, now, out);
@@ -547,33 +542,19 @@ membership_leave(struct membership *c, bool for_good, usec_t now, struct members
 {
     membership_begin(c);
     for_good = for_good || SETTINGS_LIVE(c->settings->cluster.leave_on_stop) == SETTINGS_LEAVE_YES;
-    if (c->stop.stage < (for_good ? STOP_DRAINING : STOP_ANNOUNCED) && !c->stop.is_done) {
+    if (c->life.stage < (for_good ? STOP_DRAINING : STOP_ANNOUNCED) && !c->life.has_left) {
         membership_leave_begin(c, for_good, now);
     }
     membership_finish(c, now, out);
 }
 
-bool
-membership_has_left(const struct membership *c)
-{
-    return c->stop.is_done;
-}
-
 err_t
 membership_remove_dead(struct membership *c, node_id id, usec_t now, struct membership_out *out)
 {
-    err_t e = ERR_OK;
+    err_t e;
 
     membership_begin(c);
-    if (!membership_entry(c, id)) {
-        e = membership_dead_forget(c, id, now) ? ERR_OK : ERR_UNKNOWN;
-    } else if (id == c->self.id || membership_ring_gone(c, id, now) == INT64_MAX) {
-        e = ERR_DENIED;
-    } else if (!membership_list_put(c, &c->given_up, id)) {
-        e = ERR_NOMEM;
-    } else {
-        (void)membership_dead_forget(c, id, now);
-    }
+    e = membership_failover_give_up(c, id, now);
     membership_finish(c, now, out);
     return e;
 }
@@ -597,34 +578,4 @@ membership_keys(struct membership *c, const struct keyring *ring, usec_t now,
     membership_begin(c);
     membership_keys_written(c, ring, now);
     membership_finish(c, now, out);
-}
-
-const struct view *
-membership_view(const struct membership *c)
-{
-    return c->view;
-}
-
-enum member_phase
-membership_phase(const struct membership *c)
-{
-    return (enum member_phase)c->self.phase;
-}
-
-size_t
-membership_alive(const struct membership *c)
-{
-    return swim_alive(c->swim);
-}
-
-const struct member_info *
-membership_find(const struct membership *c, node_id id)
-{
-    uint16_t i = view_find(c->view, id);
-    struct swim_member m;
-
-    if (swim_member_find(c->swim, id, &m)) {
-        return m.info;
-    }
-    return i != VIEW_NO_NODE ? &c->view->node[i].info : NULL;
 }

@@ -337,7 +337,7 @@ membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *
     struct membership_anti_entropy *s = c->anti_entropy;
     /* A node that knows of no primary serves with the lowest stamp. Voters would refuse that. In a
      * merge, gossip can also replay a resync that the node has made within the other cluster. */
-    bool is_unaware = c->facts.in_use && !cluster_entry_is_serving(was) &&
+    bool is_unaware = c->ring.uses_facts && !cluster_entry_is_serving(was) &&
                       (is->stamp == was->stamp + 1 || s->merges);
     /* A node that serves without a visible resync comes from another cluster or an outage. */
     bool uncopied = cluster_entry_is_serving(is) && is->weight > 0 &&
@@ -369,11 +369,11 @@ membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *
 static uint64_t
 node_known_as(const struct membership *c, node_id id)
 {
-    const struct ring_entry *saved = ring_entries_find(c->restore.saved.used, id);
+    const struct ring_entry *saved = ring_entries_find(c->saved.rings.used, id);
     uint16_t at = view_find(c->view, id);
 
     if (c->self.phase == PHASE_JOINING || (at == VIEW_NO_NODE && c->anti_entropy->was_away)) {
-        return cluster_entry_is_serving(saved) && !c->restore.owes_repair
+        return cluster_entry_is_serving(saved) && !c->saved.owes_repair
                    ? saved->run + (uint64_t)saved->stamp
                    : 0;
     }
@@ -588,8 +588,8 @@ membership_anti_entropy_instruct(struct membership *c, struct view *v)
                                                : whole_at;
     v->unflushed_at = s->merges ? s->clustered_at : v->split_at;
     v->grown_at = s->grown_at;
-    v->saved = c->restore.view;
-    v->has_handed_over = v->saved && c->restore.has_handed_over && !s->has_judged;
+    v->saved = c->saved.view;
+    v->has_handed_over = v->saved && c->saved.has_handed_over && !s->has_judged;
     v->was_away = s->was_away;
     v->has_missed = s->was_away || s->had_gap;
     v->keeps_deletions = s->keeps_deletions;

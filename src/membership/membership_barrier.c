@@ -38,6 +38,12 @@ membership_barrier_begin(struct membership *c, node_id cause, bool takes_over, u
 }
 
 void
+membership_barrier_on_change(struct membership *c)
+{
+    c->barrier.state = membership_barrier_is_open(c) ? BARRIER_SUSPENDS : BARRIER_PASSED;
+}
+
+void
 membership_barrier_lead(struct membership *c, bool takes_over, usec_t now)
 {
     const struct view *v = c->view;
@@ -46,7 +52,7 @@ membership_barrier_lead(struct membership *c, bool takes_over, usec_t now)
     /* Building a large view takes milliseconds. A stopping node builds its own in the next call, so
      * that it still serves its keys while their next primaries build theirs. */
     c->out.view_next = now + (c->self.phase == PHASE_DRAINING && v->count > LARGE_VIEW);
-    if (membership_group_others(c) > 0) {
+    if (membership_others_joining(c) > 0) {
         return; /* no key moves yet */
     }
     c->barrier.ask = BARRIER_ASK_NEIGHBOURS;
@@ -106,12 +112,11 @@ joins_beside(const struct membership *c, const struct member_info *m)
 
 /* True if the member can have served a key. */
 static bool
-must_confirm(const struct membership *c, const struct swim_member *m)
+must_confirm(const struct membership *c, bool was_away, const struct swim_member *m)
 {
     /* After an outage, a node that still seems to be starting may have begun to serve as well. */
     return m->state < MEMBER_DEAD &&
-           (m->info->phase != PHASE_JOINING ||
-            (c->restore.is_told && membership_anti_entropy_was_away(c))) &&
+           (m->info->phase != PHASE_JOINING || (c->saved.is_told && was_away)) &&
            m->info->phase != PHASE_LEFT && !joins_beside(c, m->info);
 }
 
@@ -120,12 +125,12 @@ static bool
 waits_for_former_only(const struct membership *c)
 {
     return c->barrier.state == BARRIER_TAKES_OVER && c->self.phase == PHASE_UP &&
-           c->view_ring_digest == c->digest && c->view->waits;
+           c->ring.view_digest == c->digest && c->view->waits;
 }
 
 /* Finds the next member that has not confirmed.  *cursor starts at 0. */
 static bool
-unconfirmed_next(const struct membership *c, size_t *cursor, struct swim_member *ret)
+unconfirmed_next(const struct membership *c, bool was_away, size_t *cursor, struct swim_member *ret)
 {
     const struct view *v = c->view;
     bool former_only = waits_for_former_only(c);
@@ -135,7 +140,7 @@ unconfirmed_next(const struct membership *c, size_t *cursor, struct swim_member 
 
         if ((!former_only ||
              (v->node[i].hands_over && swim_member_find(c->swim, v->node[i].info.id, ret))) &&
-            must_confirm(c, ret) && !has_confirmed(c, ret->info->id)) {
+            must_confirm(c, was_away, ret) && !has_confirmed(c, ret->info->id)) {
             return true;
         }
     }
@@ -217,7 +222,7 @@ membership_barrier_relayed(struct membership *c, node_id sender, const struct go
         }
     } else if (m->seq == GOSSIP_AGREED) {
         membership_barrier_heard(c, m->from, m->ring_digest);
-    } else if (m->ring_digest == c->digest && c->applied_digest == c->digest) {
+    } else if (m->ring_digest == c->digest && c->ring.applied_digest == c->digest) {
         relayed_send(c, &near, m->from, GOSSIP_AGREED);
     } else {
         membership_barrier_asked(c, m, &near.info->addr); /* to be ready for the next request */
@@ -230,7 +235,7 @@ membership_barrier_on_vote(struct membership *c, const struct vote_ring *theirs)
     struct membership_barrier *b = &c->barrier;
 
     if (b->question.ring_digest == theirs->digest && theirs->digest != c->digest &&
-        c->votes.draft == 0) {
+        c->ring.draft == 0) {
         b->questioner.port = 0;
         b->asker_count = 0;
     }
@@ -251,7 +256,7 @@ membership_barrier_answer(struct membership *c)
             membership_call(c, &b->questioner); /* the rings differ; the sender will retry */
             b->call_next = c->swim_now + membership_exchange_pause(c);
         }
-    } else if (c->applied_digest != c->digest) {
+    } else if (c->ring.applied_digest != c->digest) {
         return;
     } else {
         for (unsigned i = 0; i <= b->asker_count; i++) {
@@ -283,57 +288,41 @@ handover_is_confirmed(const struct membership *c)
     return v->before != NULL;
 }
 
-/* Lets the workers serve.  Copying a view is much faster than building one.  If a new view is due,
- * it replaces the copy in the same call and inherits the handover. */
-static void
-barrier_end(struct membership *c, bool all, usec_t now)
-{
-    bool is_current =
-        all && c->barrier.state == BARRIER_TAKES_OVER && c->view_ring_digest == c->digest;
-    struct view *v = is_current ? view_copy(c->view, c->view->number + 1) : NULL;
-
-    c->barrier.state = BARRIER_PASSED;
-    c->out.view_next = now;
-    if (v && handover_is_confirmed(c)) {
-        membership_quorum_on_handover(c, v);
-    }
-    if (v) {
-        membership_view_take(c, v);
-    } else {
-        c->out.view_stale = true;
-    }
-}
-
-void
-membership_barrier_step(struct membership *c, usec_t now)
+bool
+membership_barrier_step(struct membership *c, bool was_away, usec_t now,
+                        struct membership_barrier_end *ret)
 {
     bool is_late = now - c->barrier.since > membership_scale(c, barrier_timeout(c));
     bool all = true, rival = false;
     struct swim_member m;
 
     if (c->barrier.questioner.port != 0 && c->barrier.question.ring_digest == c->digest &&
-        c->view_ring_digest != c->digest) {
+        c->ring.view_digest != c->digest) {
         c->out.view_next = now;
     }
     if (!membership_barrier_is_open(c)) {
-        return;
+        return false;
     }
     if (c->barrier.digest != c->digest) {
         c->barrier.digest = c->digest;
         c->barrier.confirmed.count = c->barrier.tries = 0;
     }
-    for (size_t at = 0; (all || is_late) && unconfirmed_next(c, &at, &m);) {
+    for (size_t at = 0; (all || is_late) && unconfirmed_next(c, was_away, &at, &m);) {
         all = false;
         rival |= cluster_entry_is_serving(ring_entries_find(c->ops, m.info->id));
     }
-    if (all || is_late) {
-        barrier_end(c, all, now);
-        metric_add(c->metrics, M_CLUSTER_DISAGREED, !all);
-        if (rival && c->self.phase == PHASE_UP) {
-            /* two nodes may serve a key for a while */
-            membership_anti_entropy_request(c, REASON_BARRIER_TIMEOUT, now);
-        }
+    if (!all && !is_late) {
+        return false;
     }
+    *ret = (struct membership_barrier_end){
+        .keeps_view =
+            all && c->barrier.state == BARRIER_TAKES_OVER && c->ring.view_digest == c->digest,
+        .is_handed_over = handover_is_confirmed(c),
+        .has_rival = rival,
+    };
+    c->barrier.state = BARRIER_PASSED;
+    metric_add(c->metrics, M_CLUSTER_DISAGREED, !all);
+    return true;
 }
 
 /* Tells the neighbours of the change, and keeps those that it has asked to confirm. Other answers
@@ -382,14 +371,14 @@ neighbours_have_confirmed(struct membership *c)
 static bool
 ring_is_busy(struct membership *c, usec_t now)
 {
-    usec_t quiet = c->self.phase == PHASE_SYNCING ? QUIET_EACH * membership_group_others(c) : 0;
+    usec_t quiet = c->self.phase == PHASE_SYNCING ? QUIET_EACH * membership_others_joining(c) : 0;
 
-    return quiet > 0 && !membership_is_due(c, c->ring_changed_at + quiet, now);
+    return quiet > 0 && !membership_is_due(c, c->ring.changed_at + quiet, now);
 }
 
 /* Sends one round of requests. */
 static void
-unconfirmed_ask(struct membership *c, usec_t now)
+unconfirmed_ask(struct membership *c, bool was_away, usec_t now)
 {
     struct membership_barrier *b = &c->barrier;
     unsigned doublings = b->tries < ASK_DOUBLINGS ? b->tries : ASK_DOUBLINGS;
@@ -397,7 +386,7 @@ unconfirmed_ask(struct membership *c, usec_t now)
     usec_t asked = 0;
     struct swim_member m;
 
-    for (size_t at = 0; unconfirmed_next(c, &at, &m); asked++) {
+    for (size_t at = 0; unconfirmed_next(c, was_away, &at, &m); asked++) {
         request_send(c, &m, true);
         if (relays > 0 && member_can(m.info, CAN_RELAYS)) {
             request_relay(c, m.info->id);
@@ -409,7 +398,7 @@ unconfirmed_ask(struct membership *c, usec_t now)
 }
 
 void
-membership_barrier_ask(struct membership *c, usec_t now)
+membership_barrier_ask(struct membership *c, bool was_away, usec_t now)
 {
     if (!membership_barrier_is_open(c)) {
         return;
@@ -425,7 +414,7 @@ membership_barrier_ask(struct membership *c, usec_t now)
     }
     if (now >= c->barrier.ask_at ||
         (c->barrier.ask == BARRIER_ASK_LATER && neighbours_have_confirmed(c))) {
-        unconfirmed_ask(c, now);
+        unconfirmed_ask(c, was_away, now);
     }
     membership_wake_by(c, c->barrier.ask_at);
 }

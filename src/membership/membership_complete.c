@@ -18,7 +18,7 @@ membership_complete_restore(struct membership *c, usec_t until)
 {
     struct membership_complete *s = &c->complete;
 
-    s->view = view_new(0, c->self.id, NULL, 0, c->restore.saved.used);
+    s->view = view_new(0, c->self.id, NULL, 0, c->saved.rings.used);
     s->until = s->view ? until : 0;
 }
 

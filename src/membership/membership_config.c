@@ -185,9 +185,9 @@ self_is_ready(const struct membership *c, usec_t now)
 {
     const struct view_quorum *q = &c->view->quorum;
 
-    return c->config.agreement.state >= AGREEMENT_ADOPTING && c->stop.stage == STOP_NONE &&
-           membership_majority_decides(c, now) && c->votes.draft == 0 && membership_is_settled(c) &&
-           c->applied_digest == c->digest &&
+    return c->config.agreement.state >= AGREEMENT_ADOPTING && c->life.stage == STOP_NONE &&
+           membership_majority_decides(c, now) && c->ring.draft == 0 && membership_is_settled(c) &&
+           c->ring.applied_digest == c->digest &&
            (c->config.agreement.state == AGREEMENT_ADOPTING ||
             c->self.ready == c->view->next_ring_id) &&
            membership_anti_entropy_is_verified(c) && !members_may_be_minority(c, now) &&
@@ -241,7 +241,7 @@ step_request(struct membership *c, usec_t now)
         terms.rules = cluster_config_rules_digest(&a->target);
     }
     ring_entry_set_terms(&op, terms);
-    membership_ring_propose(c, op, now);
+    membership_request_entry(c, op, now);
 }
 
 /* The nodes that take over from this one go by the next ring, so that has to be the current one. */
@@ -253,7 +253,7 @@ move_suspend(struct membership *c, usec_t now)
 
     terms.is_suspended = true;
     ring_entry_set_terms(&op, terms);
-    membership_ring_propose(c, op, now);
+    membership_request_entry(c, op, now);
 }
 
 void
@@ -268,7 +268,7 @@ membership_config_step(struct membership *c, usec_t now)
         membership_announce(c, now);
         c->out.view_stale = true;
     }
-    if (v->is_reshaping && v->ring_digest == c->digest && c->votes.draft == 0 &&
+    if (v->is_reshaping && v->ring_digest == c->digest && c->ring.draft == 0 &&
         view_node_steps_down(&v->node[v->self]) && membership_majority_decides(c, now)) {
         move_suspend(c, now);
     }
@@ -280,7 +280,7 @@ membership_config_step(struct membership *c, usec_t now)
     bool calls_off =
         c->config.agreement.state == AGREEMENT_OLDER &&
         (v->terms.next_placement != v->placement || v->terms.next_replicas != v->replicas) &&
-        membership_majority_decides(c, now) && c->votes.draft == 0;
+        membership_majority_decides(c, now) && c->ring.draft == 0;
 
     if (is_ready != membership_group_is_caught_up(c, &c->self)) {
         (is_ready ? membership_group_announce : membership_ring_announce)(c, now);

@@ -25,7 +25,7 @@ node_is_informed(const struct membership *c, bool but_replaced)
             return false;
         }
     }
-    return 2 * replaced < v->count && (c->joined || !settings_has_join(c->settings)) &&
+    return 2 * replaced < v->count && (c->life.has_met || !settings_has_join(c->settings)) &&
            !membership_barrier_is_open(c) && !c->anti_entropy->misses_some;
 }
 
@@ -58,12 +58,12 @@ static usec_t
 clustered_since(const struct membership *c, usec_t now)
 {
     usec_t whole_at = c->anti_entropy->degraded.clear_at;
-    unsigned saved = ring_plan_size(c->restore.saved.used);
+    unsigned saved = ring_plan_size(c->saved.rings.used);
 
     if (saved > 1) {
         return 1;
     }
-    if (!c->joined && !settings_has_join(c->settings)) {
+    if (!c->life.has_met && !settings_has_join(c->settings)) {
         return INT64_MAX;
     }
     /* A whole_at of 1 is that of a standalone node's data directory. */

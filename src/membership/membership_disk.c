@@ -17,7 +17,7 @@
 static bool
 votes_are_valid(const struct membership *c, const struct gossip_codec_header *h)
 {
-    const struct vote_message *vote = &c->disk.votes.vote, *last = &c->restore.saved.vote;
+    const struct vote_message *vote = &c->disk.votes.vote, *last = &c->saved.rings.vote;
 
     return h->from == c->self.id && h->nonce != 0 && h->nonce < VOTE_NUMBER_MAX &&
            vote->ring.generation != 0 && vote->accepted <= vote->number &&

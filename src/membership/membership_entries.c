@@ -92,10 +92,8 @@ entry_changed(struct membership *c, const struct ring_entry *before, const struc
         before->state != RING_JOINING && op->proposer == c->self.id && op->node != c->self.id) {
         metric_add(c->metrics, M_CLUSTER_FORGOTTEN, 1);
     }
-    c->ring_changed_at = now;
-    if (c->barrier.state == BARRIER_TAKES_OVER) {
-        c->barrier.state = BARRIER_SUSPENDS;
-    }
+    membership_ring_on_change(c, now);
+    membership_barrier_on_change(c);
     membership_anti_entropy_on_entry(c, before, op, now);
     /* With replicas = 1, only a leaving node hands its keys over. */
     if (membership_may_serve(c) &&
@@ -105,8 +103,6 @@ entry_changed(struct membership *c, const struct ring_entry *before, const struc
         membership_barrier_begin(c, op->node, settled, now);
         c->out.view_next = settled ? now : c->out.view_next; /* many changes at once share a view */
     }
-    c->out.view_stale = true;
-    c->out.members_moved = true;
     if (op->kind == RING_ENTRY_PLACEMENT) {
         placement_check(c, op);
     }
@@ -119,14 +115,13 @@ membership_entries_merge(struct membership *c, const struct ring_entry *op, usec
     struct ring_entry before = old ? *old : (struct ring_entry){ .client_port = 0 };
     bool settled = membership_is_settled(c);
 
-    if (!ring_entries_merge(c->ops, op)) {
+    if (!membership_ring_merge(c, op)) {
         metric_add(c->metrics, M_CLUSTER_REFUSED, !old && op->kind != RING_ENTRY_REMOVED);
         return false;
     }
-    c->digest = ring_entries_digest(c->ops);
     entry_changed(c, &before, op, settled, now);
     if (op->node == c->self.id) {
-        membership_self_on_entry(c, settled, now);
+        membership_change_on_entry(c, settled, now);
     }
     return true;
 }
@@ -181,13 +176,11 @@ ring_diff_is_one_change(struct ring_diff d)
 void
 membership_entries_replace(struct membership *c, struct ring_entries *next, usec_t now)
 {
-    struct ring_entries *before = c->ops;
-    struct ring_diff d = { .before = before, .after = next };
+    struct ring_diff d = { .before = c->ops, .after = next };
     bool was_settled = membership_is_settled(c), is_own = false, goes_back = false;
     bool is_only = was_settled && ring_diff_is_one_change(d), has_changed = false;
+    struct ring_entries *before = membership_ring_replace(c, next);
 
-    c->ops = next;
-    c->digest = ring_entries_digest(next);
     while (ring_diff_next(&d)) {
         entry_changed(c, &d.was, &d.is, is_only, now);
         has_changed = true;
@@ -202,7 +195,7 @@ membership_entries_replace(struct membership *c, struct ring_entries *next, usec
         c->out.view_next = at < c->out.view_next ? at : c->out.view_next;
     }
     if (is_own) {
-        membership_self_on_entry(c, is_only, now);
+        membership_change_on_entry(c, is_only, now);
     }
     if (goes_back) {
         /* The two rings have different histories: other nodes have served the same keys. */

@@ -56,35 +56,21 @@ facts_are_needed(const struct membership *c)
     return false;
 }
 
-/* Notes a ring that facts have replaced on some node. */
-static void
-replaced_note(struct membership *c, const struct vote_ring *r)
-{
-    if (ring_plan_is_plausible(r, &c->facts.replaced) &&
-        ring_plan_order(r, &c->facts.replaced) > 0) {
-        c->facts.replaced = *r;
-    }
-}
-
 static void
 facts_use(struct membership *c, bool on)
 {
     (void)membership_note(c, MEMBERSHIP_FACTS, on);
     if (on) {
-        replaced_note(c, &consensus_status(c->consensus)->ring);
+        membership_ring_note_replaced(c, &consensus_status(c->consensus)->ring);
     }
-    c->out.view_stale = true;
-    c->facts.in_use = on;
-    c->votes.request.count = 0;
-    c->votes.draft = 0;
-    c->votes.stalled_at = 0;
-    c->votes.ring = (struct vote_ring){ .generation = 0 }; /* so it follows the next one */
+    membership_ring_use_facts(c, on);
+    membership_votes_withdraw(c);
 }
 
 void
 membership_facts_on_member(struct membership *c, const struct swim_member *m)
 {
-    if (!c->facts.in_use && member_needs_facts(c, m)) {
+    if (!c->ring.uses_facts && member_needs_facts(c, m)) {
         facts_use(c, true);
     }
 }
@@ -106,34 +92,34 @@ membership_facts_heard(struct membership *c, const struct membership_rings *hear
     const struct vote_ring *r = &heard->vote.ring;
     bool are_facts = !heard->has_vote || (heard->vote.flags & VOTE_FACTS) != 0;
 
-    if (are_facts && !c->facts.in_use && ring_entries_count(heard->used) > 0 &&
+    if (are_facts && !c->ring.uses_facts && ring_entries_count(heard->used) > 0 &&
         (is_whole ? !ring_ends_facts(own, r, heard->used) : own->generation == 0)) {
         facts_use(c, true);
     }
-    if (c->facts.in_use) {
+    if (c->ring.uses_facts) {
         membership_disk_discard(c, now);
     }
-    if (c->facts.in_use && is_whole && !are_facts &&
-        ring_ends_facts(r, &c->facts.replaced, c->ops) && !facts_are_needed(c)) {
+    if (c->ring.uses_facts && is_whole && !are_facts &&
+        ring_ends_facts(r, &c->ring.replaced, c->ops) && !facts_are_needed(c)) {
         consensus_learn(c->consensus, r, heard->vote.number != 0 ? heard->voted : heard->used,
                         now);
         if (ring_plan_order(own, r) == 0) {
             facts_use(c, false);
         }
     }
-    if (c->facts.in_use && is_whole) {
-        replaced_note(c, r);
+    if (c->ring.uses_facts && is_whole) {
+        membership_ring_note_replaced(c, r);
     }
-    for (size_t i = 0; c->facts.in_use && i < ring_entries_count(heard->used); i++) {
+    for (size_t i = 0; c->ring.uses_facts && i < ring_entries_count(heard->used); i++) {
         membership_facts_take(c, ring_entries_at(heard->used, i), now);
     }
-    return c->facts.in_use || are_facts;
+    return c->ring.uses_facts || are_facts;
 }
 
 bool
 membership_facts_may_end(const struct membership *c)
 {
-    return !c->facts.in_use || !facts_are_needed(c);
+    return !c->ring.uses_facts || !facts_are_needed(c);
 }
 
 /* -- steps ------------------------------------------------------------------------------------- */
@@ -142,7 +128,7 @@ membership_facts_may_end(const struct membership *c)
 static void
 tell_step(struct membership *c, usec_t now)
 {
-    usec_t at = c->ring_changed_at + membership_scale(c, TELL_QUIET);
+    usec_t at = c->ring.changed_at + membership_scale(c, TELL_QUIET);
 
     if (c->self.ring_digest == c->digest || c->self.phase == PHASE_JOINING) {
         return;
@@ -176,7 +162,7 @@ stall_step(struct membership *c, usec_t now)
     bool is_used = c->view->quorum.is_used;
     usec_t stall_max =
         membership_scale_up(c, STALL_MAX) * (usec_t)(1 + swim_alive(c->swim) / STALL_NODES);
-    bool gives_up = !c->facts.in_use && !is_used && c->votes.stalled_at != 0 &&
+    bool gives_up = !c->ring.uses_facts && !is_used && c->votes.stalled_at != 0 &&
                     !membership_is_late(c, now) && now - c->votes.stalled_at > stall_max;
     struct swim_member m;
 
@@ -200,10 +186,10 @@ stall_step(struct membership *c, usec_t now)
 void
 membership_facts_step(struct membership *c, usec_t now)
 {
-    usec_t quiet = now - c->ring_changed_at;
+    usec_t quiet = now - c->ring.changed_at;
 
     stall_step(c, now);
-    if (!c->facts.in_use) {
+    if (!c->ring.uses_facts) {
         return;
     }
     tell_step(c, now);

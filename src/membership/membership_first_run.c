@@ -16,7 +16,7 @@
 bool
 membership_first_run_has_to_judge(const struct membership *c)
 {
-    const struct membership_restore *r = &c->restore;
+    const struct membership_saved *r = &c->saved;
     bool is_behind = r->was_out && c->self.weight > 0 && write_level_may_exceed_one(c->settings);
 
     return r->view && (r->has_handed_over || is_behind) && !membership_anti_entropy_has_judged(c);
@@ -53,7 +53,7 @@ membership_first_run_instruct(struct membership *c, struct view *v)
     uint64_t was = c->self.first_run;
 
     v->lacks_later_writes =
-        membership_first_run_has_to_judge(c) && later_writes_are_lost(v, c->restore.view);
+        membership_first_run_has_to_judge(c) && later_writes_are_lost(v, c->saved.view);
     if (c->self.phase != PHASE_JOINING && membership_restore_lacks_files(c)) {
         c->self.first_run = c->self.nonce + 1;
     } else if (was > c->self.nonce) {

@@ -40,7 +40,7 @@ membership_former_keys_message(const struct membership *c, unsigned word,
 void
 membership_former_keys_restore(struct membership *c)
 {
-    c->former_keys.saved = c->restore.view;
+    c->former_keys.saved = c->saved.view;
 }
 
 /* True if the ring has changed in order, and all members serve. Each has then copied its keys. */
@@ -62,7 +62,7 @@ membership_former_keys_on_view(struct membership *c, struct view *v, usec_t now)
     struct membership_former_keys *s = &c->former_keys;
 
     v->former_since = change_is_complete(c, v) ? now : c->view->former_since;
-    v->has_drained = s->saved && c->restore.has_handed_over &&
+    v->has_drained = s->saved && c->saved.has_handed_over &&
                      (s->saved->self == VIEW_NO_NODE || !s->saved->node[s->saved->self].in_next);
     if (s->saved && ring_points(v->ring) > 0) {
         view_quorum_differ(s->groups, v, s->saved);

@@ -14,26 +14,6 @@
 /* For each ten members. Then a node takes over alone: another one may reach no majority. */
 #define WAIT_MAX (3 * USEC_PER_SEC)
 
-static bool
-entry_is_joining(const struct ring_entry *op)
-{
-    return op && op->kind == RING_ENTRY_MEMBER && op->state == RING_JOINING;
-}
-
-unsigned
-membership_group_others(const struct membership *c)
-{
-    unsigned count = 0;
-
-    if (!entry_is_joining(membership_self_entry(c))) {
-        return 0;
-    }
-    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        count += entry_is_joining(ring_entries_at(c->ops, i));
-    }
-    return count - 1;
-}
-
 /* True if the voters decide, and every running node can apply the change. */
 static bool
 group_is_possible(const struct membership *c)
@@ -45,7 +25,7 @@ group_is_possible(const struct membership *c)
             return false;
         }
     }
-    return membership_is_voted(c) && c->votes.draft == 0;
+    return membership_is_voted(c) && c->ring.draft == 0;
 }
 
 bool
@@ -69,7 +49,7 @@ group_is_caught_up(const struct membership *c)
         const struct ring_entry *op = ring_entries_at(c->ops, i);
         struct swim_member m;
 
-        if (entry_is_joining(op) &&
+        if (membership_entry_is_joining(op) &&
             (!membership_find_live(c, op->node, &m) || m.info->nonce != op->run ||
              !membership_group_is_caught_up(c, m.info))) {
             return false;
@@ -84,12 +64,12 @@ membership_group_take_over(struct membership *c, usec_t now)
     usec_t wait = membership_scale_up(c, WAIT_MAX) * (usec_t)(1 + swim_alive(c->swim) / 10);
     struct ring_entry op;
 
-    if (membership_group_others(c) == 0 || !group_is_possible(c)) {
+    if (membership_others_joining(c) == 0 || !group_is_possible(c)) {
         return false;
     }
     if (!membership_group_is_caught_up(c, &c->self)) {
         membership_group_announce(c, now);
-        c->change = (struct membership_change){ CHANGE_TAKE_OVER, RING_UP, now, now };
+        membership_change_begin(c, CHANGE_TAKE_OVER, RING_UP, false, now);
     }
     if (!group_is_caught_up(c)) {
         return !membership_is_due(c, c->change.first_at + wait, now);

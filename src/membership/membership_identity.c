@@ -34,7 +34,7 @@ static bool
 saved_ring_counts(const struct membership *c)
 {
     return ring_entries_count(c->ops) == 0 &&
-           (!settings_has_join(c->settings) || c->swim_now >= c->join_until);
+           (!settings_has_join(c->settings) || c->swim_now >= c->life.join_until);
 }
 
 /* Returns vote_ring.cluster, or 0 if this node knows none. */
@@ -42,9 +42,9 @@ static uint64_t
 cluster_of(const struct membership *c)
 {
     if (saved_ring_counts(c)) {
-        return c->restore.saved.vote.ring.cluster;
+        return c->saved.rings.vote.ring.cluster;
     }
-    return c->facts.in_use ? c->facts.replaced.cluster
+    return c->ring.uses_facts ? c->ring.replaced.cluster
                            : consensus_status(c->consensus)->ring.cluster;
 }
 
@@ -110,7 +110,7 @@ bool
 membership_knows(const struct membership *c, node_id id, uint64_t nonce)
 {
     const struct ring_entry *saved =
-        saved_ring_counts(c) ? ring_entries_find(c->restore.saved.used, id) : NULL;
+        saved_ring_counts(c) ? ring_entries_find(c->saved.rings.used, id) : NULL;
     struct swim_member m;
 
     return nonce != 0 && ((swim_member_find(c->swim, id, &m) && m.info->nonce == nonce) ||
@@ -294,11 +294,11 @@ caller_belongs(const struct membership *c, const struct gossip_codec_header *h,
 static bool
 caller_is_early(const struct membership *c, node_id id, const struct sender *s)
 {
-    uint64_t saved = c->restore.saved.vote.ring.cluster;
+    uint64_t saved = c->saved.rings.vote.ring.cluster;
 
     return c->restore.until != 0 && ring_entries_count(c->ops) == 0 && saved != 0 && s->rank == 1 &&
            s->cluster != saved && !s->shares_run &&
-           (!ring_entries_find(c->restore.saved.used, id) || c->restore.saved.vote.ring.rank == 1);
+           (!ring_entries_find(c->saved.rings.used, id) || c->saved.rings.vote.ring.rank == 1);
 }
 
 static void

@@ -171,7 +171,7 @@ bool membership_rights_message(const struct membership *c, struct rights_news *r
 /* -- membership_group.c ------------------------------------------------------------------------ */
 
 /* Returns how many other nodes join at the same time; 0 unless this node's entry is JOINING. */
-unsigned membership_group_others(const struct membership *c);
+unsigned membership_others_joining(const struct membership *c);
 /* Announces CLUSTER_CAUGHT_UP for the current ring, until the next membership_ring_announce(). */
 void membership_group_announce(struct membership *c, usec_t now);
 bool membership_group_is_caught_up(const struct membership *c, const struct member_info *m);
@@ -221,10 +221,6 @@ size_t membership_keys_behind(const struct membership *c);
 bool membership_view_init(struct membership *c);
 /* Builds a view if one is due. */
 void membership_view_step(struct membership *c, usec_t now);
-/* Replaces c->view; takes ownership of v. */
-void membership_view_set(struct membership *c, struct view *v);
-/* The same, with the instructions for the workers brought up to date. */
-void membership_view_take(struct membership *c, struct view *v);
 /* True if the member differs from the view in a field that workers use. */
 bool membership_view_cares(const struct membership *c, const struct member_info *m);
 
@@ -238,14 +234,14 @@ bool membership_entries_merge(struct membership *c, const struct ring_entry *op,
 /* -- membership_ring.c ------------------------------------------------------------------------- */
 
 /* Removes a node from the ring. The stamp is raised above that of the old entry. */
-void membership_ring_remove(struct membership *c, node_id id, usec_t stamp, usec_t now);
+void membership_request_removal(struct membership *c, node_id id, usec_t stamp, usec_t now);
 /* Returns since when a node of the ring has been dead, left or unknown; else INT64_MAX. */
-usec_t membership_ring_gone(struct membership *c, node_id id, usec_t now);
+usec_t membership_gone_since(struct membership *c, node_id id, usec_t now);
 /* The same, but only if failover is due. A node unknown to gossip gets a grace period. */
-usec_t membership_ring_dead(struct membership *c, const struct ring_entry *op, usec_t now);
+usec_t membership_dead_since(struct membership *c, const struct ring_entry *op, usec_t now);
 /* Requests a ring entry. The stamp is raised above that of the old entry. The caller repeats the
  * request in its later steps until the ring has changed. Without a proposer, this node is it. */
-void membership_ring_propose(struct membership *c, struct ring_entry op, usec_t now);
+void membership_request_entry(struct membership *c, struct ring_entry op, usec_t now);
 typedef bool membership_node_fn(const struct membership *c, const struct view_node *n);
 /* True if for some keys `serves` holds for no owner, and `has`, unless it is NULL, for one. */
 bool membership_ring_strands(const struct membership *c, membership_node_fn *has,
@@ -256,16 +252,14 @@ bool membership_self_is_lowest(const struct membership *c);
 unsigned membership_replicas(const struct membership *c);
 /* True if the level quorum is in use, and some keys may lack a quorum that re-replication would
  * restore. without_self: once this node has stopped. */
-bool membership_quorum_is_lost(const struct membership *c, bool without_self);
+bool membership_ring_lacks_quorum(const struct membership *c, bool without_self);
 /* True if a failover of the dead nodes would leave some keys without an owner that serves. */
 bool membership_ring_leaves_orphans(const struct membership *c);
 /* Gossips c->self with the current ring digest. */
 void membership_ring_announce(struct membership *c, usec_t now);
-/* Records that a live node that started earlier has this node's id. */
-void membership_ring_taken(struct membership *c, usec_t now);
 /* Runs failover, removal of dead nodes and ring reconciliation, as due. */
-void membership_ring_step(struct membership *c, usec_t now);
-void membership_ring_init(struct membership *c, usec_t now);
+void membership_failover_step(struct membership *c, usec_t now);
+void membership_failover_init(struct membership *c, usec_t now);
 
 /* -- membership_votes.c ------------------------------------------------------------------------ */
 
@@ -291,7 +285,7 @@ bool membership_votes_found(struct membership *c, const struct ring_changes *cha
 size_t membership_votes_messages(const struct vote_message *vote,
                                  struct gossip_message ret[MEMBERSHIP_VOTE_MAX]);
 /* Returns a digest of the agreed ring and the draft in use; 0 if there is no agreed ring. */
-uint64_t membership_votes_digest(const struct membership *c);
+uint64_t membership_ring_origin_digest(const struct membership *c);
 /* Call after membership_view_step(). It may replace the ring. */
 void membership_votes_step(struct membership *c, usec_t now);
 
@@ -417,7 +411,7 @@ void membership_coverage_step(struct membership *c, usec_t now);
 void membership_unreachable_tell(struct membership *c, node_id id, bool is_usable);
 void membership_unreachable_received(struct membership *c, node_id from,
                                      const struct gossip_message *m, usec_t now);
-/* Changes c->unreachable.state by the reports. membership_self_step() follows that state. */
+/* Changes c->life.reach by the reports. membership_self_step() follows that state. */
 void membership_unreachable_step(struct membership *c, usec_t now);
 
 /* -- membership_stand_in.c --------------------------------------------------------------------- */
@@ -431,14 +425,14 @@ void membership_stand_in_on_view(struct membership *c, struct view *v, usec_t no
 
 void membership_self_init(struct membership *c, usec_t now);
 /* Enters the phase of a node that has to resync. The caller announces it. */
-void membership_self_step_down(struct membership *c, usec_t now);
+void membership_change_step_down(struct membership *c, usec_t now);
 /* Advances this node through its phases: joining, resync, serving, leaving. */
 void membership_self_step(struct membership *c, usec_t now);
 /* Requests a change of this node's entry. c->change.kind is set until the entry has changed. */
-void membership_self_propose(struct membership *c, enum change_kind change,
+void membership_request_own(struct membership *c, enum change_kind change,
                              enum ring_state state, usec_t now);
 /* This node's entry has changed. settled: nothing else has, since the last barrier and view. */
-void membership_self_on_entry(struct membership *c, bool settled, usec_t now);
+void membership_change_on_entry(struct membership *c, bool settled, usec_t now);
 /* True if another live node serves keys, so that this one can resync from it. */
 bool membership_others_serve(const struct membership *c);
 /* True if another live node is draining, and still serves. */
@@ -472,10 +466,8 @@ void membership_barrier_relayed(struct membership *c, node_id sender,
                                 const struct gossip_message *m);
 /* Answers the pending barrier request once this node has applied the ring. */
 void membership_barrier_answer(struct membership *c);
-/* Ends the barrier when all live nodes have confirmed, or it times out. */
-void membership_barrier_step(struct membership *c, usec_t now);
 /* Sends the barrier requests that are due.  Call after the view is built: it says which are. */
-void membership_barrier_ask(struct membership *c, usec_t now);
+void membership_barrier_ask(struct membership *c, bool was_away, usec_t now);
 
 /* -- membership_leave.c ------------------------------------------------------------------------ */
 
@@ -484,15 +476,10 @@ void membership_leave_answered(struct membership *c, const struct addr *from);
 /* Begins to leave (for_good) or to stop temporarily. */
 void membership_leave_begin(struct membership *c, bool for_good, usec_t now);
 /* Gives the transfers drain_timeout from now, as far as the deadline of the stop allows. */
-void membership_leave_allow_transfer(struct membership *c, usec_t now);
-/* Gives them more time if they have made progress, and notes how long a restart would take. */
-void membership_takeover_on_progress(struct membership *c, const struct membership_progress *work,
-                                     usec_t now);
+void membership_deadline_allow_transfer(struct membership *c, usec_t now);
 void membership_leave_step(struct membership *c, usec_t now);
 /* True if this node stops, has ceased to serve, and the owners that serve have all its writes. */
 bool membership_leave_has_handed_over(const struct membership *c);
-/* True if the member seems to have stopped with the whole cluster, which needs no failover. */
-bool membership_leave_is_shutdown(const struct membership *c, const struct swim_member *m);
 
 /* -- membership_stopped.c ---------------------------------------------------------------------- */
 
@@ -543,9 +530,6 @@ enum restore_result {
 enum restore_result membership_restore_look(struct membership *c, usec_t now);
 /* Returns membership_is_behind(), and reports the first wait for that reason. */
 bool membership_restore_holds_back(struct membership *c, usec_t now);
-void membership_restore_on_serving(struct membership *c);
-/* This node goes over to another cluster. */
-void membership_restore_on_merge(struct membership *c);
 /* Call before this node follows an agreed ring. It may take up its saved ring instead. */
 void membership_restore_on_ring(struct membership *c, const struct vote_ring *r,
                                 const struct ring_entries *entries, usec_t now);
@@ -567,6 +551,89 @@ bool membership_sync_is_pending(const struct membership *c, const struct addr *a
 void membership_sync_answered(struct membership *c, const struct addr *from);
 /* Appends this node's votes (membership_disk.c). Returns false if out of memory. */
 MUST_CHECK bool membership_sync_write_votes(struct membership *c, struct buf *out);
+
+/* Drops the open request. */
+void membership_votes_withdraw(struct membership *c);
+/* Drops the past of the view once the ownership walk does not need it any more. */
+void membership_view_on_progress(struct membership *c);
+/* Lets the workers serve after a barrier. Copying a view is much faster than building one. If a new
+ * view is due, it replaces the copy in the same call and inherits the handover. */
+void membership_view_on_barrier(struct membership *c, struct membership_barrier_end end,
+                                usec_t now);
+/* Takes a message of the saved ring. Returns false if it is for another part. */
+bool membership_saved_read(struct membership *c, const struct gossip_message *m);
+/* Call after the last message. id: that of the last run, which may have had another address. */
+void membership_saved_finish(struct membership *c, node_id id);
+/* Makes this a node without a last run. Returns false if out of memory. */
+bool membership_saved_forget(struct membership *c);
+/* The other nodes have been given the saved ring. */
+void membership_saved_on_told(struct membership *c);
+/* Changes one entry if op is later. Returns false if it is not. */
+bool membership_ring_merge(struct membership *c, const struct ring_entry *op);
+/* Takes ownership of the entries, and returns the former ones. The caller frees those. */
+struct ring_entries *membership_ring_replace(struct membership *c, struct ring_entries *next);
+/* Notes that an entry has changed, and asks for a view. */
+void membership_ring_on_change(struct membership *c, usec_t now);
+/* The next entries are those of the voters' latest ring, or a draft with that number. */
+void membership_ring_use_votes(struct membership *c, uint64_t draft);
+/* Begins or ceases to use facts. Afterwards any agreed ring counts as new. */
+void membership_ring_use_facts(struct membership *c, bool on);
+/* Notes a ring that facts have replaced on some node. */
+void membership_ring_note_replaced(struct membership *c, const struct vote_ring *r);
+/* Replaces c->view, and takes ownership of v. is_built: from the entries in use; else a copy. */
+void membership_ring_set_view(struct membership *c, struct view *v, bool is_built);
+/* Call after each report of the workers. */
+void membership_ring_on_progress(struct membership *c);
+/* Changes the ring state of an unresponsive node. Every node derives the identical entry. The stamp
+ * rises only slightly, so that an entry that the node itself requests meanwhile wins. */
+void membership_request_verdict(struct membership *c, const struct ring_entry *was,
+                                enum ring_state state, usec_t now);
+/* True if the entry matches this node's host, port, weight and zone. */
+bool membership_request_fits(const struct membership *c, const struct ring_entry *own);
+/* Requests the placement entry of a cluster that this node starts. */
+void membership_request_placement(struct membership *c, struct ring_entry op, usec_t now);
+/* Replaces c->view as membership_ring_set_view() does, and sets the gauges that follow it. */
+void membership_quorum_publish(struct membership *c, struct view *v, bool is_built);
+/* True if the member has announced a temporary stop. */
+bool membership_member_stops(const struct membership *c, const struct swim_member *m);
+/* Counts the other live nodes that own keys (*ret_all), and returns how many of them stop. */
+unsigned membership_others_stopping(const struct membership *c, unsigned *ret_all);
+/* Forgets the unknown nodes that no call has asked about since the last sweep. */
+void membership_others_sweep(struct membership *c);
+/* Starts the search for members. Call it again after a long pause before the first step. */
+void membership_life_begin(struct membership *c, usec_t now);
+/* Makes a transition. The caller announces the new phase. */
+void membership_life_on(struct membership *c, enum life_event event);
+/* Ends a stop, in any of its stages. */
+void membership_life_end(struct membership *c);
+/* Another node's full state has arrived. */
+void membership_life_on_state(struct membership *c);
+/* This node goes over to another cluster. */
+void membership_life_on_merge(struct membership *c);
+/* A live node that started earlier has this node's id. */
+void membership_life_on_conflict(struct membership *c, usec_t now);
+void membership_life_set_reach(struct membership *c, enum life_reach reach);
+/* Returns true if the process has been paused since the last step. */
+bool membership_life_step(struct membership *c, usec_t now);
+/* See membership_remove_dead(). */
+err_t membership_failover_give_up(struct membership *c, node_id id, usec_t now);
+void membership_deadline_begin(struct membership *c, usec_t now);
+/* Sets the timeout of the stage. */
+void membership_deadline_limit(struct membership *c, usec_t until);
+/* Call before c->work is replaced by the report. */
+void membership_deadline_on_progress(struct membership *c, const struct membership_progress *work,
+                                     usec_t now);
+/* Notes that a transfer has timed out. Returns false if it has done so before in this stage. */
+bool membership_deadline_miss(struct membership *c, enum membership_unfinished what);
+/* Notes a request for an entry with that state. repeats: the last one may count as its start. */
+void membership_change_begin(struct membership *c, enum change_kind kind, enum ring_state state,
+                             bool repeats, usec_t now);
+/* An entry has changed, so an open barrier holds back all keys. */
+void membership_barrier_on_change(struct membership *c);
+/* Ends the barrier when all live nodes have confirmed, or it times out. Returns true then.
+ * was_away: see membership_anti_entropy.h. */
+bool membership_barrier_step(struct membership *c, bool was_away, usec_t now,
+                             struct membership_barrier_end *ret);
 
 /* True if the driver calls so late that the process must have been paused. */
 static inline bool
@@ -617,14 +684,14 @@ membership_find_live(const struct membership *c, node_id id, struct swim_member 
 static inline bool
 membership_is_settled(const struct membership *c)
 {
-    return !membership_barrier_is_open(c) && !c->view->waits && c->view_ring_digest == c->digest;
+    return !membership_barrier_is_open(c) && !c->view->waits && c->ring.view_digest == c->digest;
 }
 
 /* True if this node follows an agreed ring. */
 static inline bool
 membership_is_voted(const struct membership *c)
 {
-    return !c->facts.in_use && consensus_status(c->consensus)->ring.generation != 0;
+    return !c->ring.uses_facts && consensus_status(c->consensus)->ring.generation != 0;
 }
 
 /* True if only a minority claims that the node does not serve. */
@@ -633,6 +700,19 @@ membership_entry_is_disputed(const struct ring_entry *op)
 {
     return op && op->kind == RING_ENTRY_MEMBER &&
            (op->state == RING_SYNCING_DISPUTED || op->state == RING_REPLACED_DISPUTED);
+}
+
+static inline bool
+membership_entry_is_joining(const struct ring_entry *op)
+{
+    return op && op->kind == RING_ENTRY_MEMBER && op->state == RING_JOINING;
+}
+
+/* True if the entry made its node the primary of some keys. */
+static inline bool
+membership_entry_is_held(const struct ring_entry *op)
+{
+    return (cluster_entry_is_serving(op) || membership_entry_is_disputed(op)) && op->weight > 0;
 }
 
 /* True if a list of node_id has id. */

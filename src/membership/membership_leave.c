@@ -21,9 +21,6 @@
  * A node that could not hand over the last copies of quorum keys exits like a crash, and stays in
  * the ring. Those keys would otherwise miss, and come back with its data directory. A node that is
  * stopped before it has joined cannot know whether it has such copies, and does the same.
- *
- * One deadline ends the stop in any stage. Transfers end a little earlier, so that the node can
- * still give up its keys in an orderly way. With the default drain_timeout, progress moves both.
  */
 #include "membership/membership_impl.h"
 #include "settings/write_level.h"
@@ -36,28 +33,10 @@
 #define CHANGE_WAIT  (10 * USEC_PER_SEC) /* for the voters; see membership_scale_up() */
 #define DROP_NOTICED (20 * USEC_PER_SEC) /* then the replica has announced that it compares */
 
-/* The deadline is twice drain_timeout plus SPARE. The daemon then needs up to 6.5 s for gossip and
- * for its clients, and the process has to end within twice drain_timeout plus 10 s. */
-#define SPARE     (3 * USEC_PER_SEC)
-#define LAST_STEP (2 * USEC_PER_SEC) /* of it, for the ring change and the last writes */
 #define ACK_WAIT  USEC_PER_SEC       /* for the next acknowledgement, beyond peer_timeout */
 /* After the last ring change, to refuse the commands that are still on their way. Its leave makes
  * the senders close their links, and they could not tell whether those commands have run. */
 #define REPLY_WAIT (50 * USEC_PER_MSEC)
-
-/* Sets the timeout of the stage. */
-static void
-stage_limit(struct membership *c, usec_t until)
-{
-    c->stop.until = until < c->stop.deadline - LAST_STEP ? until : c->stop.deadline - LAST_STEP;
-    c->stop.noted = 0;
-}
-
-void
-membership_leave_allow_transfer(struct membership *c, usec_t now)
-{
-    stage_limit(c, now + settings_drain_timeout(c->settings));
-}
 
 /* -- unfinished work --------------------------------------------------------------------------- */
 
@@ -80,10 +59,9 @@ transfer_note(struct membership *c, enum membership_unfinished what)
     size_t before = c->out.note.count;
     struct swim_member m;
 
-    if (c->stop.noted & 1u << what) {
+    if (!membership_deadline_miss(c, what)) {
         return;
     }
-    c->stop.noted |= 1u << what;
     for (size_t i = 1; what == UNFINISHED_COPY && swim_member_at(c->swim, i, &m); i++) {
         if (m.state < MEMBER_DEAD && m.info->weight > 0 && m.info->phase != PHASE_DRAINING &&
             (m.info->phase < PHASE_UP || m.info->ready != c->view->next_ring_id)) {
@@ -95,48 +73,10 @@ transfer_note(struct membership *c, enum membership_unfinished what)
     }
 }
 
-/* -- cluster shutdown -------------------------------------------------------------------------- */
-
 static bool
 keeps_records(const struct membership *c)
 {
     return c->settings->disk.data_dir[0] != '\0';
-}
-
-/* True if the member has announced a temporary stop. */
-static bool
-member_stops(const struct membership *c, const struct swim_member *m)
-{
-    const struct ring_entry *op = ring_entries_find(c->ops, m->info->id);
-
-    return m->info->phase == PHASE_DRAINING && (!op || op->state != RING_LEAVING);
-}
-
-/* Counts the other live nodes that own keys (*ret_all), and returns how many of them stop. */
-static unsigned
-count_stopping(const struct membership *c, unsigned *ret_all)
-{
-    unsigned all = 0, stopping = 0;
-    struct swim_member m;
-
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        if (m.state < MEMBER_DEAD && m.info->weight > 0 && m.info->phase != PHASE_JOINING) {
-            all++;
-            stopping += member_stops(c, &m);
-        }
-    }
-    *ret_all = all;
-    return stopping;
-}
-
-bool
-membership_leave_is_shutdown(const struct membership *c, const struct swim_member *m)
-{
-    unsigned all;
-
-    return member_stops(c, m) &&
-           (c->stop.stage == STOP_ANNOUNCED || c->stop.stage == STOP_KEEPING ||
-            (c->self.weight == 0 && count_stopping(c, &all) == all));
 }
 
 /* -- handover ---------------------------------------------------------------------------------- */
@@ -171,7 +111,7 @@ others_can_keep(const struct membership *c)
 static bool
 transfer_may_go_on(const struct membership *c, usec_t now)
 {
-    return now < c->stop.until && others_can_keep(c);
+    return now < c->deadline.until && others_can_keep(c);
 }
 
 /* Call while a transfer is incomplete. Returns true to wait for it, false to give it up. */
@@ -181,7 +121,7 @@ transfer_awaits(struct membership *c, enum membership_unfinished what, usec_t no
     if (!others_can_keep(c)) {
         return false;
     }
-    if (!membership_is_due(c, c->stop.until, now)) {
+    if (!membership_is_due(c, c->deadline.until, now)) {
         return true;
     }
     transfer_note(c, what);
@@ -223,7 +163,7 @@ static bool
 offers_are_due(const struct membership *c)
 {
     return membership_anti_entropy_has_unverified(c) && membership_self_entry(c) &&
-           membership_others_serve(c) && (c->stop.stage == STOP_DRAINING || !keeps_records(c));
+           membership_others_serve(c) && (c->life.stage == STOP_DRAINING || !keeps_records(c));
 }
 
 /* True if other nodes still need its records, as after a restart that was not awaited. */
@@ -287,24 +227,23 @@ entry_give_up(struct membership *c, usec_t now)
     if (!entry_is_kept(c) || !membership_others_serve(c)) {
         return false;
     }
-    if (c->stop.stage == STOP_KEEPING && now < c->stop.until && entry_can_go(c) &&
+    if (c->life.stage == STOP_KEEPING && now < c->deadline.until && entry_can_go(c) &&
         (has_last_copies(c) || !membership_majority_remains(c) ||
-         membership_quorum_is_lost(c, true))) {
-        c->stop.stage = STOP_DRAINING;
+         membership_ring_lacks_quorum(c, true))) {
+        membership_life_on(c, LIFE_ON_DRAIN);
         (void)membership_note_add(c, MEMBERSHIP_DRAINS);
     }
     /* A temporary stop is a failover without the delay of failure detection. */
-    membership_self_propose(c, CHANGE_GIVE_UP,
-                            c->stop.stage == STOP_DRAINING ? RING_LEAVING : RING_SYNCING, now);
+    membership_request_own(c, CHANGE_GIVE_UP,
+                            c->life.stage == STOP_DRAINING ? RING_LEAVING : RING_SYNCING, now);
     return true;
 }
 
 static void
 hand_over(struct membership *c, bool for_good, usec_t now)
 {
-    c->stop.stage = for_good ? STOP_DRAINING : STOP_KEEPING;
-    membership_leave_allow_transfer(c, now);
-    c->self.phase = PHASE_DRAINING;
+    membership_life_on(c, for_good ? LIFE_ON_DRAIN : LIFE_ON_KEEP);
+    membership_deadline_allow_transfer(c, now);
     if (entry_is_needed(c, now) || !entry_give_up(c, now) || c->change.kind != CHANGE_NONE) {
         membership_ring_announce(c, now);
     }
@@ -316,19 +255,19 @@ static bool
 last_offers_are_due(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c);
-    bool is_deposed =
-        own && !cluster_entry_is_serving(own) && own->state != RING_JOINING && !c->stop.has_drained;
-    bool may_have = c->stop.stage == STOP_DRAINING ? is_deposed : own && c->view->fallback;
+    bool is_deposed = own && !cluster_entry_is_serving(own) && own->state != RING_JOINING &&
+                      !c->change.has_drained;
+    bool may_have = c->life.stage == STOP_DRAINING ? is_deposed : own && c->view->fallback;
 
     if (!may_have || !membership_others_serve(c) || c->view->keeps_keys) {
         return false;
     }
-    if ((c->stop.stage == STOP_DRAINING || c->view->orphans) && !c->stop.offers_last &&
+    if ((c->life.stage == STOP_DRAINING || c->view->orphans) && !c->leave.offers_last &&
         transfer_may_go_on(c, now)) {
-        c->stop.offers_last = true;
+        c->leave.offers_last = true;
         membership_anti_entropy_request(c, REASON_STOP_LAST_COPIES, now);
     }
-    return c->stop.offers_last && membership_anti_entropy_is_comparing(c) &&
+    return c->leave.offers_last && membership_anti_entropy_is_comparing(c) &&
            transfer_awaits(c, UNFINISHED_OFFERS, now);
 }
 
@@ -341,12 +280,12 @@ dropped_offers_are_due(struct membership *c, usec_t now)
     if (dropped_at == 0 || !membership_others_serve(c)) {
         return false;
     }
-    if (!c->stop.offers_dropped && now - dropped_at < DROP_NOTICED &&
+    if (!c->leave.offers_dropped && now - dropped_at < DROP_NOTICED &&
         transfer_may_go_on(c, now)) {
-        c->stop.offers_dropped = true;
+        c->leave.offers_dropped = true;
         membership_anti_entropy_request(c, REASON_STOP_DROPPED, now);
     }
-    return c->stop.offers_dropped && membership_anti_entropy_is_comparing(c) &&
+    return c->leave.offers_dropped && membership_anti_entropy_is_comparing(c) &&
            transfer_awaits(c, UNFINISHED_OFFERS, now);
 }
 
@@ -388,7 +327,7 @@ drain_is_done(const struct membership *c)
 {
     const struct ring_entry *own = membership_self_entry(c);
 
-    return c->stop.stage == STOP_DRAINING && own && own->state == RING_REPLACED;
+    return c->life.stage == STOP_DRAINING && own && own->state == RING_REPLACED;
 }
 
 /* True if it drains, and some quorum keys may be left only in its data directory. */
@@ -397,7 +336,7 @@ quorum_keys_need_entry(const struct membership *c)
 {
     const struct ring_entry *own = membership_self_entry(c);
 
-    return c->stop.stage == STOP_DRAINING && !c->stop.has_drained && keeps_records(c) &&
+    return c->life.stage == STOP_DRAINING && !c->change.has_drained && keeps_records(c) &&
            c->view->quorum.is_used && c->view->quorum.has_leases && own &&
            own->state != RING_JOINING && has_last_copies(c);
 }
@@ -408,7 +347,7 @@ drain_needs_replicas(const struct membership *c, const struct ring_entry *own)
 {
     bool is_unfit = own->state == RING_LEAVING
                         ? c->work.device > CLUSTER_DEVICE_SLOW
-                        : own->state == RING_SYNCING && !c->stop.has_drained;
+                        : own->state == RING_SYNCING && !c->change.has_drained;
 
     return is_unfit && membership_is_voted(c) && !c->view->minority && !has_last_copies(c);
 }
@@ -424,12 +363,12 @@ drain_goes_on(struct membership *c, usec_t now)
     const struct ring_entry *own = membership_self_entry(c);
     bool is_copied;
 
-    if (c->stop.stage != STOP_DRAINING || !own ||
+    if (c->life.stage != STOP_DRAINING || !own ||
         (drain_is_done(c) && membership_others_drain(c))) {
         return false;
     }
     if (drain_needs_replicas(c, own)) {
-        membership_self_propose(c, CHANGE_DRAINED, RING_REPLACED, now);
+        membership_request_own(c, CHANGE_DRAINED, RING_REPLACED, now);
         return true;
     }
     if (drain_is_done(c) &&
@@ -448,9 +387,9 @@ drain_goes_on(struct membership *c, usec_t now)
         return false;
     }
     if (own->state == RING_LEAVING && membership_others_drain(c)) {
-        membership_self_propose(c, CHANGE_DRAINED, RING_REPLACED, now);
+        membership_request_own(c, CHANGE_DRAINED, RING_REPLACED, now);
     } else {
-        membership_self_propose(c, CHANGE_REMOVE, (enum ring_state)own->state, now);
+        membership_request_own(c, CHANGE_REMOVE, (enum ring_state)own->state, now);
     }
     return true;
 }
@@ -461,12 +400,12 @@ entry_retires(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c);
 
-    if (c->stop.stage != STOP_KEEPING || !own || own->state != RING_SYNCING ||
+    if (c->life.stage != STOP_KEEPING || !own || own->state != RING_SYNCING ||
         (membership_barrier_is_open(c) && c->is_routine) || !entry_can_go(c) ||
         membership_majority_remains(c)) {
         return false;
     }
-    membership_self_propose(c, CHANGE_RETIRE, RING_REPLACED, now);
+    membership_request_own(c, CHANGE_RETIRE, RING_REPLACED, now);
     return true;
 }
 
@@ -475,11 +414,12 @@ entry_retires(struct membership *c, usec_t now)
 static bool
 last_writes_are_due(struct membership *c, usec_t now)
 {
-    usec_t last = c->stop.acked_at > c->ring_changed_at ? c->stop.acked_at : c->ring_changed_at;
+    usec_t last =
+        c->deadline.acked_at > c->ring.changed_at ? c->deadline.acked_at : c->ring.changed_at;
     usec_t until = last + SETTINGS_LIVE(c->settings->cluster.peer_timeout) + ACK_WAIT;
 
     return membership_barrier_is_open(c) ||
-           (c->applied_digest != c->digest && !membership_is_due(c, until, now));
+           (c->ring.applied_digest != c->digest && !membership_is_due(c, until, now));
 }
 
 /* Does the first unfinished step of the handover. Returns false once all are done or given up. */
@@ -497,8 +437,8 @@ hand_over_goes_on(struct membership *c, usec_t now)
         return true;
     }
     /* Offers cannot reach a replica that acknowledges nothing. */
-    return (c->applied_digest == c->digest && dropped_offers_are_due(c, now)) ||
-           !membership_is_due(c, c->ring_changed_at + REPLY_WAIT, now);
+    return (c->ring.applied_digest == c->digest && dropped_offers_are_due(c, now)) ||
+           !membership_is_due(c, c->ring.changed_at + REPLY_WAIT, now);
 }
 
 bool
@@ -512,7 +452,7 @@ membership_leave_has_handed_over(const struct membership *c)
             return false;
         }
     }
-    return c->stop.stage > STOP_ANNOUNCED && c->stop.noted == 0 && !v->has_missed &&
+    return c->life.stage > STOP_ANNOUNCED && c->deadline.noted == 0 && !v->has_missed &&
            !membership_anti_entropy_is_comparing(c) && membership_others_serve(c) &&
            !copies_are_due(c);
 }
@@ -523,13 +463,14 @@ leave_end(struct membership *c, usec_t now)
     if (c->change.kind != CHANGE_NONE && c->change.last_at == now) {
         unfinished_note(c, UNFINISHED_RING, NULL); /* the others treat it like a crash */
     }
-    if (c->work.unacked > 0 && (membership_replicas(c) > 2 || c->stop.stage == STOP_DRAINING)) {
+    if (c->work.unacked > 0 && (membership_replicas(c) > 2 || c->life.stage == STOP_DRAINING)) {
         membership_anti_entropy_request(c, REASON_STOP_UNACKED, now);
     }
-    c->stop.is_done = true;
+    membership_life_end(c);
     if (quorum_keys_need_entry(c)) {
         unfinished_note(c, UNFINISHED_QUORUM, NULL); /* the others give up a node that has left */
-    } else if (c->stop.is_early && c->restore.has_records && write_level_uses_quorum(c->settings)) {
+    } else if (c->life.stops_early && c->saved.has_records &&
+               write_level_uses_quorum(c->settings)) {
         unfinished_note(c, UNFINISHED_JOIN, NULL);
     } else {
         membership_swim_step(c, &(struct swim_event){ .kind = SWIM_LEAVE }, now);
@@ -541,16 +482,15 @@ leave_end(struct membership *c, usec_t now)
 void
 membership_leave_begin(struct membership *c, bool for_good, usec_t now)
 {
-    if (c->stop.stage == STOP_NONE) {
+    if (c->life.stage == STOP_NONE) {
         membership_takeover_begin(c, now);
-        c->stop.is_early = c->self.phase == PHASE_JOINING;
-        c->stop.deadline = now + 2 * settings_drain_timeout(c->settings) + SPARE;
+        membership_deadline_begin(c, now);
         c->self.features |= for_good ? 0 : membership_stopped_restart_bits(c);
     }
     c->out.view_stale = true; /* the workers list keys for the nodes that take over */
     if (!for_good && c->self.phase == PHASE_UP && (keeps_records(c) || c->view->replicas > 1)) {
-        c->stop.stage = STOP_ANNOUNCED;
-        stage_limit(c, now + membership_scale(c, STOP_WAIT));
+        membership_life_on(c, LIFE_ON_ANNOUNCE);
+        membership_deadline_limit(c, now + membership_scale(c, STOP_WAIT));
         membership_ring_announce(c, now);
     } else {
         hand_over(c, for_good || stop_is_for_good(c), now);
@@ -564,15 +504,15 @@ poll_send(struct membership *c)
 {
     struct swim_member m;
 
-    c->stop.unanswered = 0;
-    memset(c->stop.polled, 0, sizeof c->stop.polled);
+    c->leave.unanswered = 0;
+    memset(c->leave.polled, 0, sizeof c->leave.polled);
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        if (m.state != MEMBER_ALIVE || member_stops(c, &m)) {
+        if (m.state != MEMBER_ALIVE || membership_member_stops(c, &m)) {
             continue;
         }
         membership_call(c, &m.info->addr);
-        if (c->stop.unanswered < MEMBERSHIP_POLLED_MAX) { /* the limit counted only key owners */
-            c->stop.polled[c->stop.unanswered++] = m.info->addr;
+        if (c->leave.unanswered < MEMBERSHIP_POLLED_MAX) { /* the limit counted only key owners */
+            c->leave.polled[c->leave.unanswered++] = m.info->addr;
         }
     }
 }
@@ -581,10 +521,10 @@ poll_send(struct membership *c)
 void
 membership_leave_answered(struct membership *c, const struct addr *from)
 {
-    for (unsigned i = 0; i < MEMBERSHIP_POLLED_MAX && c->stop.unanswered > 0; i++) {
-        if (membership_addr_is(&c->stop.polled[i], from)) {
-            c->stop.polled[i].port = 0;
-            c->stop.unanswered--;
+    for (unsigned i = 0; i < MEMBERSHIP_POLLED_MAX && c->leave.unanswered > 0; i++) {
+        if (membership_addr_is(&c->leave.polled[i], from)) {
+            c->leave.polled[i].port = 0;
+            c->leave.unanswered--;
         }
     }
 }
@@ -595,7 +535,7 @@ poll_time(const struct membership *c)
 {
     usec_t first = keeps_records(c) ? STOP_WAIT - POLL_LEAD : STOP_WAIT;
 
-    return c->stop.until - membership_scale(c, c->stop.polls == 0 ? first : POLL_LEAD);
+    return c->deadline.until - membership_scale(c, c->leave.polls == 0 ? first : POLL_LEAD);
 }
 
 /* Runs while this node has announced its stop and still serves. */
@@ -603,30 +543,31 @@ static void
 announced_step(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c);
-    unsigned all, stopping = count_stopping(c, &all);
-    bool answered = stopping == all || (c->stop.polls > 0 && c->stop.unanswered == 0);
+    unsigned all, stopping = membership_others_stopping(c, &all);
+    bool answered = stopping == all || (c->leave.polls > 0 && c->leave.unanswered == 0);
 
     if (keeps_records(c) && own && own->state == RING_UP && stopping == all) {
-        c->stop.is_done = true; /* no SWIM_LEAVE: it serves until the process ends */
+        membership_life_end(c); /* no SWIM_LEAVE: it serves until the process ends */
         return;
     }
-    if (keeps_records(c) && stopping > c->stop.others) { /* the next one may follow */
-        stage_limit(c, now + membership_scale(c, STOP_WAIT));
-        c->stop.polls = 0;
+    if (keeps_records(c) && stopping > c->leave.others) { /* the next one may follow */
+        membership_deadline_limit(c, now + membership_scale(c, STOP_WAIT));
+        c->leave.polls = 0;
     }
-    c->stop.others = stopping;
-    if (!own || own->state != RING_UP || now >= c->stop.until || (answered && !keeps_records(c))) {
+    c->leave.others = stopping;
+    if (!own || own->state != RING_UP || now >= c->deadline.until ||
+        (answered && !keeps_records(c))) {
         hand_over(c, stop_is_for_good(c), now);
         return;
     }
-    if (c->stop.polls < POLLS_MAX && now >= poll_time(c)) {
-        c->stop.polls++;
-        c->stop.unanswered = all;
+    if (c->leave.polls < POLLS_MAX && now >= poll_time(c)) {
+        c->leave.polls++;
+        c->leave.unanswered = all;
         if (all - stopping <= MEMBERSHIP_POLLED_MAX) {
             poll_send(c);
         }
     }
-    membership_wake_by(c, c->stop.polls < POLLS_MAX ? poll_time(c) : c->stop.until);
+    membership_wake_by(c, c->leave.polls < POLLS_MAX ? poll_time(c) : c->deadline.until);
 }
 
 /* True if the voters have not decided the change that this step has requested again. */
@@ -642,16 +583,16 @@ membership_leave_step(struct membership *c, usec_t now)
 {
     bool goes_on = true;
 
-    if (c->stop.is_done) {
+    if (c->life.has_left) {
         return;
     }
-    if (c->stop.stage == STOP_ANNOUNCED) {
+    if (c->life.stage == STOP_ANNOUNCED) {
         announced_step(c, now);
     } else {
         goes_on = hand_over_goes_on(c, now);
     }
-    if (!c->stop.is_done &&
-        (!goes_on || voters_are_silent(c, now) || membership_is_due(c, c->stop.deadline, now))) {
+    if (!c->life.has_left &&
+        (!goes_on || voters_are_silent(c, now) || membership_is_due(c, c->deadline.at, now))) {
         leave_end(c, now);
     }
 }

@@ -170,7 +170,7 @@ majority_set(struct membership *c, enum majority_state is)
     bool minority = is == MAJORITY_NO && c->self.phase != PHASE_JOINING;
 
     if (minority != c->majority.is_noted) {
-        if (c->stop.stage == STOP_NONE) {
+        if (c->life.stage == STOP_NONE) {
             (void)membership_note(c, MEMBERSHIP_MINORITY, minority);
         }
         metric_set(c->metrics, M_CLUSTER_MINORITY,
@@ -206,7 +206,7 @@ ring_entry_is_skipped(struct membership *c, const struct ring_entry *op, usec_t 
 {
     return now < c->majority.skips_until && cluster_entry_is_serving(op) &&
            membership_replicas(c) > 1 &&
-           (membership_ring_dead(c, op, now) != INT64_MAX || member_is_silent(c, op->node, now));
+           (membership_dead_since(c, op, now) != INT64_MAX || member_is_silent(c, op->node, now));
 }
 
 /* True for an entry that makes this node a primary, although it has given up its keys and counts as
@@ -215,7 +215,7 @@ static bool
 ring_entry_is_given_up(const struct membership *c, const struct ring_entry *op)
 {
     return op->node == c->self.id && cluster_entry_is_serving(op) &&
-           c->unreachable.state == UNREACHABLE_OUT && c->self.phase == PHASE_SYNCING;
+           c->life.reach == UNREACHABLE_OUT && c->self.phase == PHASE_SYNCING;
 }
 
 struct ring_entries *

@@ -18,14 +18,14 @@ membership_has_memfile(struct membership *c, usec_t until, struct slice saved_ri
     membership_restore_read(c, until, saved_ring, now);
     c->memfile.state = MEMFILE_UNDECIDED;
     c->memfile.until =
-        ring_plan_size(c->restore.saved.used) > 1 ? now + membership_scale(c, CLUSTER_WAIT) : now;
+        ring_plan_size(c->saved.rings.used) > 1 ? now + membership_scale(c, CLUSTER_WAIT) : now;
 }
 
 static bool
 ring_has_last_run(const struct membership *c)
 {
     const struct ring_entry *is = membership_self_entry(c),
-                            *was = ring_entries_find(c->restore.saved.used, c->self.id);
+                            *was = ring_entries_find(c->saved.rings.used, c->self.id);
 
     return is && was && was->kind == RING_ENTRY_MEMBER && was->run == is->run;
 }
@@ -34,16 +34,9 @@ ring_has_last_run(const struct membership *c)
 static bool
 last_run_forget(struct membership *c, usec_t now)
 {
-    struct membership_rings none = { 0 };
-
-    if (!membership_rings_init(&none)) {
-        membership_rings_fini(&none);
+    if (!membership_saved_forget(c)) {
         return false;
     }
-    membership_rings_fini(&c->restore.saved);
-    c->restore.saved = none;
-    c->restore.has_records = c->restore.owes_repair = c->restore.has_handed_over = false;
-    c->restore.was_out = false;
     membership_data_is_damaged(c);
     membership_former_keys_forget(c);
     membership_anti_entropy_on_records(c, 0, now, now);

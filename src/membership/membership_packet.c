@@ -95,7 +95,7 @@ membership_packet_seal(struct membership *c, const struct swim_send *s, uint64_t
         }
         if (used > 0 && s->message[0].kind == GOSSIP_PING && membership_is_voted(c)) {
             struct gossip_message ring = { .kind = GOSSIP_DIGEST,
-                                           .digest = membership_votes_digest(c) };
+                                           .digest = membership_ring_origin_digest(c) };
 
             used += gossip_codec_write(&ring, c->out.bytes.ptr + c->out.bytes.len + head + used,
                                        room - used);
@@ -353,7 +353,7 @@ packet_sort(struct membership *c, enum membership_way way, const struct gossip_c
         if (state && m[i].kind == GOSSIP_DIGEST) {
             membership_sync_digest(c, &m[i]);
         } else if (m[i].kind == GOSSIP_DIGEST) {
-            if (m[i].digest != membership_votes_digest(c) && membership_facts_may_end(c)) {
+            if (m[i].digest != membership_ring_origin_digest(c) && membership_facts_may_end(c)) {
                 membership_fetch(c, from, now);
             }
         } else if (m[i].kind == GOSSIP_AGREED) {
@@ -378,7 +378,7 @@ packet_sort(struct membership *c, enum membership_way way, const struct gossip_c
         } else if (m[i].kind == GOSSIP_ALIVE || m[i].kind == GOSSIP_GONE) {
             m[i].info = info++;
             if (self_is_taken(c, &m[i])) {
-                membership_ring_taken(c, now);
+                membership_life_on_conflict(c, now);
             }
             m[kept++] = m[i];
         } else if (!state || m[i].kind == GOSSIP_SUSPECT || m[i].kind == GOSSIP_DEAD) {
@@ -439,7 +439,7 @@ membership_packet_take(struct membership *c, struct membership_source source, st
     }
     if (state && state_is_whole(c)) {
         metric_add(c->metrics, M_CLUSTER_SYNCS, 1);
-        c->joined = true;
+        membership_life_on_state(c);
     }
     is_vote = packet_is_vote(c);
     packet_sort(c, way, &r.header, from, now);

@@ -253,7 +253,7 @@ membership_quorum_on_view(struct membership *c, struct view *v, usec_t now)
     struct membership_quorum *q = &c->quorum;
 
     v->quorum = c->view->quorum;
-    v->quorum.has_leases = !c->facts.in_use;
+    v->quorum.has_leases = !c->ring.uses_facts;
     v->quorum.owners_max = v->quorum.has_leases ? owners_max_of(c, v) : 0;
     v->quorum.is_used = quorum_is_used(v);
     if (!members_tell(c, v, now)) {
@@ -318,6 +318,31 @@ membership_quorum_delays_takeover(struct membership *c, usec_t now)
     return delays;
 }
 
+void
+membership_quorum_publish(struct membership *c, struct view *v, bool is_built)
+{
+    static const enum metric of_keys[] = {
+        [QUORUM_STATUS_UNUSED] = M_QUORUM_UNUSED,   [QUORUM_STATUS_MIXED] = M_QUORUM_MIXED,
+        [QUORUM_STATUS_SERVED] = M_QUORUM_SERVED,   [QUORUM_STATUS_WAITING] = M_QUORUM_WAITING,
+        [QUORUM_STATUS_REFUSED] = M_QUORUM_REFUSED,
+    };
+    struct quorum_status s = quorum_status_of(v);
+
+    membership_ring_set_view(c, v, is_built);
+    metric_set(c->metrics, M_CLUSTER_VIEW, (int64_t)v->number);
+    for (size_t i = 0; i < sizeof of_keys / sizeof *of_keys; i++) {
+        metric_set(c->metrics, of_keys[i], i == s.keys);
+    }
+    metric_set(c->metrics, M_CLUSTER_EPOCH, (int64_t)s.ring.epoch);
+    metric_set(c->metrics, M_CLUSTER_GENERATION, (int64_t)s.ring.generation);
+    metric_set(c->metrics, M_CLUSTER_VOTERS, s.ring.voter_count);
+    metric_set(c->metrics, M_CLUSTER_VOTER, quorum_status_is_voter(v, c->self.id));
+    metric_set(c->metrics, M_CLUSTER_LEASE, s.has_lease);
+    metric_set(c->metrics, M_CLUSTER_ORPHANED, s.orphaned);
+    metric_set(c->metrics, M_CLUSTER_MINORITY,
+               c->majority.is_noted || quorum_status_lacks_majority(v));
+}
+
 static bool
 state_is_same(const struct view_quorum *a, const struct view_quorum *b)
 {
@@ -340,7 +365,7 @@ view_replace(struct membership *c, const struct view_quorum *state)
     }
     v->before = c->view->before ? view_copy(c->view->before, c->view->before->number) : NULL;
     v->quorum = *state;
-    membership_view_set(c, v);
+    membership_quorum_publish(c, v, false);
     return true;
 }
 
@@ -361,7 +386,7 @@ changes_note(struct membership *c)
         membership_note_add(c, MEMBERSHIP_EPOCH) != NULL) {
         q->noted_ring = state->ring;
     }
-    if (lacks_lease != q->noted_lack && c->stop.stage == STOP_NONE &&
+    if (lacks_lease != q->noted_lack && c->life.stage == STOP_NONE &&
         membership_note(c, MEMBERSHIP_NO_LEASE, lacks_lease)) {
         q->noted_lack = lacks_lease;
     }
@@ -423,7 +448,7 @@ membership_quorum_report(struct membership *c, struct consensus_report *report, 
     q->has_begun &= v->quorum.is_used;
     report->uses_leases = v->quorum.is_used;
     report->withholds = !q->has_begun;
-    report->applied = c->work.seen >= v->ring_number && !c->stop.is_done ? c->view_ring_digest : 0;
+    report->applied = c->work.seen >= v->ring_number && !c->life.has_left ? c->ring.view_digest : 0;
     report->is_settled = self_is_settled(c);
     report->is_waiting = v->quorum.is_waiting;
 }

@@ -42,32 +42,6 @@ time_lower(usec_t *time, uint64_t saved)
     *time = saved > 0 && saved < (uint64_t)*time ? (usec_t)saved : *time;
 }
 
-/* True if the entry made its node the primary of some keys. */
-static bool
-ring_entry_held(const struct ring_entry *op)
-{
-    return (cluster_entry_is_serving(op) || membership_entry_is_disputed(op)) && op->weight > 0;
-}
-
-/* Returns NULL if out of memory. */
-static struct view *
-saved_view_new(const struct membership *c)
-{
-    const struct ring_entries *ring = c->restore.saved.used;
-    struct view *v = view_new(0, c->self.id, NULL, 0, ring);
-
-    for (uint16_t i = 0; v && i < v->count; i++) {
-        const struct ring_entry *op = ring_entries_find(ring, v->node[i].info.id);
-
-        v->node[i].serving = cluster_entry_is_serving(op);
-        v->node[i].info.nonce = op->run;
-    }
-    if (v) {
-        v->orphans = view_has_orphans(v);
-    }
-    return v;
-}
-
 /* Ignores malformed data. */
 void
 membership_restore_read(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
@@ -81,12 +55,11 @@ membership_restore_read(struct membership *c, usec_t until, struct slice saved_r
 
     assert(c->due == 0 && until > 0);
     membership_self_init(c, now); /* loading the records may have taken long */
-    c->restore.has_records = true;
     while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
         if (m.kind == GOSSIP_CONFIG) {
             c->config.in_force = *m.config;
         }
-        if (membership_rings_add(c, &c->restore.saved, &m) || m.kind != GOSSIP_DIGEST ||
+        if (membership_saved_read(c, &m) || m.kind != GOSSIP_DIGEST ||
             membership_former_keys_read(c, &m)) {
             continue;
         }
@@ -96,15 +69,9 @@ membership_restore_read(struct membership *c, usec_t until, struct slice saved_r
             c->node->had_all_until = (usec_t)m.ring_digest;
         } else if (m.digest == MEMBERSHIP_DELIVERED && c->node) {
             c->node->delivered_until = m.ring_digest < (uint64_t)now ? (usec_t)m.ring_digest : 0;
-        } else if (m.digest == MEMBERSHIP_HANDED_OVER) {
-            c->restore.has_handed_over = true;
         } else if (m.digest == MEMBERSHIP_FIRST_RUN) {
             /* A run in the future had a wrong clock. */
             c->self.first_run = ~m.ring_digest <= c->self.nonce ? ~m.ring_digest : 1;
-        } else if (m.digest == MEMBERSHIP_SEEDS) {
-            c->restore.seeds = (uint32_t)~m.ring_digest;
-        } else if (m.digest == MEMBERSHIP_OWES_REPAIR) {
-            c->restore.owes_repair = true;
         } else if (m.digest != 0) {
             time_lower(&whole_at, m.digest);
             time_lower(&covered_at, m.ring_digest != 0 ? m.ring_digest : m.digest);
@@ -115,15 +82,11 @@ membership_restore_read(struct membership *c, usec_t until, struct slice saved_r
             c->complete.came_from = UINT64_MAX; /* the file does not name that cluster */
         }
     }
-    /* Its id may have changed with its address. */
-    c->restore.was_out = ring_plan_size(c->restore.saved.used) > 0 &&
-                         !ring_entry_held(ring_entries_find(c->restore.saved.used, r.header.from));
+    membership_saved_finish(c, r.header.from);
     membership_anti_entropy_on_records(c, until, whole_at, covered_at);
     if (complete != 0) {
         membership_complete_restore(c, complete);
     }
-    view_free(c->restore.view);
-    c->restore.view = saved_view_new(c);
     membership_former_keys_restore(c);
 }
 
@@ -145,10 +108,11 @@ membership_saved_whole_at(const struct membership *c, struct slice saved_ring)
 static bool
 self_is_behind(const struct membership *c)
 {
-    const struct ring_entries *ring = c->restore.saved.used;
+    const struct ring_entries *ring = c->saved.rings.used;
 
     return c->self.weight > 0 && write_level_may_exceed_one(c->settings) &&
-           ring_plan_size(ring) > 0 && !ring_entry_held(ring_entries_find(ring, c->self.id));
+           ring_plan_size(ring) > 0 &&
+           !membership_entry_is_held(ring_entries_find(ring, c->self.id));
 }
 
 void
@@ -156,10 +120,10 @@ membership_has_data(struct membership *c, usec_t until, struct slice saved_ring,
 {
     c->self.first_run = saved_ring.len > 0 ? 1 : c->self.nonce; /* older releases save none */
     membership_restore_read(c, until, saved_ring, now);
-    if (ring_entries_find(c->restore.saved.used, c->self.id) || self_is_behind(c)) {
+    if (ring_entries_find(c->saved.rings.used, c->self.id) || self_is_behind(c)) {
         c->restore.until = now + OTHERS_WAIT;
         /* announced while it joins */
-        c->self.ring_digest = ring_entries_digest(c->restore.saved.used);
+        c->self.ring_digest = ring_entries_digest(c->saved.rings.used);
     }
     membership_announce(c, now);
 }
@@ -173,11 +137,11 @@ find_running_node(const struct membership *c, struct addr *ret)
     struct swim_member m;
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        const struct ring_entry *was = ring_entries_find(c->restore.saved.used, m.info->id);
+        const struct ring_entry *was = ring_entries_find(c->saved.rings.used, m.info->id);
 
         if (m.state < MEMBER_DEAD && m.info->phase != PHASE_JOINING && m.info->weight > 0 &&
             (!was || was->run == m.info->nonce ||
-             (!ring_entry_held(was) && m.info->phase != PHASE_SYNCING) ||
+             (!membership_entry_is_held(was) && m.info->phase != PHASE_SYNCING) ||
              (!is_known && (membership_is_voted(c) || m.info->ring_digest == c->digest)))) {
             *ret = m.info->addr;
             return true;
@@ -193,17 +157,17 @@ all_are_back(const struct membership *c, bool *ret_same)
     struct swim_member m;
 
     *ret_same = true;
-    for (size_t i = 0; i < ring_entries_count(c->restore.saved.used); i++) {
-        const struct ring_entry *op = ring_entries_at(c->restore.saved.used, i);
+    for (size_t i = 0; i < ring_entries_count(c->saved.rings.used); i++) {
+        const struct ring_entry *op = ring_entries_at(c->saved.rings.used, i);
 
-        if (!ring_entry_held(op) || op->node == c->self.id) {
+        if (!membership_entry_is_held(op) || op->node == c->self.id) {
             continue;
         }
         if (!swim_member_find(c->swim, op->node, &m) || m.state != MEMBER_ALIVE ||
             m.info->phase != PHASE_JOINING || m.info->nonce == op->run) {
             return false;
         }
-        *ret_same &= m.info->ring_digest == ring_entries_digest(c->restore.saved.used);
+        *ret_same &= m.info->ring_digest == ring_entries_digest(c->saved.rings.used);
     }
     return true;
 }
@@ -224,10 +188,10 @@ all_went_back(const struct membership *c)
 
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
         const struct ring_entry *op = ring_entries_at(c->ops, i);
-        const struct ring_entry *was = ring_entries_find(c->restore.saved.used, op->node);
+        const struct ring_entry *was = ring_entries_find(c->saved.rings.used, op->node);
 
-        if (ring_entry_held(op) && op->node != c->self.id &&
-            (!ring_entry_held(was) || !swim_member_find(c->swim, op->node, &m) ||
+        if (membership_entry_is_held(op) && op->node != c->self.id &&
+            (!membership_entry_is_held(was) || !swim_member_find(c->swim, op->node, &m) ||
              m.info->nonce == was->run)) {
             return false;
         }
@@ -260,13 +224,13 @@ restore_ask(struct membership *c, const struct addr *peer, usec_t now)
 static bool
 has_company(const struct membership *c)
 {
-    return c->joined && ring_entries_count(c->restore.saved.used) == 0;
+    return c->life.has_met && ring_entries_count(c->saved.rings.used) == 0;
 }
 
 void
 membership_restore_shut(struct membership *c, usec_t now)
 {
-    if (has_company(c) || (c->joined && c->restore.locked_until != 0)) {
+    if (has_company(c) || (c->life.has_met && c->restore.locked_until != 0)) {
         return;
     }
     c->restore.locked_until = now + LOCKED_WAIT;
@@ -279,7 +243,7 @@ static enum restore_result
 former_look(struct membership *c, usec_t now)
 {
     struct addr peer;
-    const struct ring_entry *own = ring_entries_find(c->restore.saved.used, c->self.id);
+    const struct ring_entry *own = ring_entries_find(c->saved.rings.used, c->self.id);
     const struct ring_entry *is = ring_entries_find(c->ops, c->self.id);
     bool same = true, back = is ? all_went_back(c) : all_are_back(c, &same);
 
@@ -293,15 +257,15 @@ former_look(struct membership *c, usec_t now)
         restore_ask(c, &peer, now);
         return restore_wait(c, now);
     }
-    if (is && (!ring_entry_held(own) || is->kind != RING_ENTRY_MEMBER || is->state != own->state ||
-               is->run != own->run)) {
+    if (is && (!membership_entry_is_held(own) || is->kind != RING_ENTRY_MEMBER ||
+               is->state != own->state || is->run != own->run)) {
         return RESTORE_NOT;
     }
     if (is && !membership_others_serve(c) &&
-        (!back || c->digest != ring_entries_digest(c->restore.saved.used))) {
+        (!back || c->digest != ring_entries_digest(c->saved.rings.used))) {
         return RESTORE_NOT; /* another node has given up waiting */
     }
-    if (back && same && ring_entry_held(own)) {
+    if (back && same && membership_entry_is_held(own)) {
         return RESTORE_ALL;
     }
     return back ? restore_wait(c, now) : RESTORE_WAIT;
@@ -313,13 +277,13 @@ former_tell(struct membership *c, usec_t now)
 {
     struct swim_member m;
 
-    membership_rings_learn(c, &c->restore.saved, now);
-    for (size_t i = 1; !c->restore.is_told && swim_member_at(c->swim, i, &m); i++) {
+    membership_rings_learn(c, &c->saved.rings, now);
+    for (size_t i = 1; !c->saved.is_told && swim_member_at(c->swim, i, &m); i++) {
         if (m.state == MEMBER_ALIVE && m.info->ring_digest != c->digest) {
             membership_call(c, &m.info->addr);
         }
     }
-    c->restore.is_told = true;
+    membership_saved_on_told(c);
     membership_majority_step(c, now);
 }
 
@@ -350,18 +314,18 @@ founders_have_lost_files(const struct membership *c, const struct vote_ring *r,
     bool are_named = true;
 
     for (unsigned i = 0; i < r->voter_count; i++) {
-        are_named &= ring_entries_find(c->restore.saved.used, r->voter[i].id) != NULL;
+        are_named &= ring_entries_find(c->saved.rings.used, r->voter[i].id) != NULL;
     }
-    return (are_named || (seeds >= CLUSTER_SEEDS_DIGEST && seeds == c->restore.seeds)) &&
+    return (are_named || (seeds >= CLUSTER_SEEDS_DIGEST && seeds == c->saved.seeds)) &&
            ((r->rank == 1 && r->voter_count == 1) ||
-            membership_votes_is_premature(c, r, entries, c->restore.saved.used, now));
+            membership_votes_is_premature(c, r, entries, c->saved.rings.used, now));
 }
 
 void
 membership_restore_on_ring(struct membership *c, const struct vote_ring *r,
                            const struct ring_entries *entries, usec_t now)
 {
-    const struct vote_ring *saved = &c->restore.saved.vote.ring;
+    const struct vote_ring *saved = &c->saved.rings.vote.ring;
 
     if (c->restore.until != 0 && ring_entries_count(c->ops) == 0 && r->generation != 0 &&
         r->cluster != saved->cluster && ring_plan_order(saved, r) > 0 &&
@@ -370,29 +334,16 @@ membership_restore_on_ring(struct membership *c, const struct vote_ring *r,
     }
 }
 
-void
-membership_restore_on_serving(struct membership *c)
-{
-    c->restore.until = 0;
-    c->restore.has_served = true;
-}
-
-void
-membership_restore_on_merge(struct membership *c)
-{
-    c->restore.has_served = false;
-}
-
 /* True if all former primaries run, with or without their files. */
 static bool
 all_are_running(const struct membership *c)
 {
     struct swim_member m;
 
-    for (size_t i = 0; i < ring_entries_count(c->restore.saved.used); i++) {
-        const struct ring_entry *op = ring_entries_at(c->restore.saved.used, i);
+    for (size_t i = 0; i < ring_entries_count(c->saved.rings.used); i++) {
+        const struct ring_entry *op = ring_entries_at(c->saved.rings.used, i);
 
-        if (ring_entry_held(op) && !membership_find_live(c, op->node, &m)) {
+        if (membership_entry_is_held(op) && !membership_find_live(c, op->node, &m)) {
             return false;
         }
     }
@@ -404,14 +355,14 @@ static enum restore_result
 outage_look(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c),
-                            *was = ring_entries_find(c->restore.saved.used, c->self.id);
+                            *was = ring_entries_find(c->saved.rings.used, c->self.id);
     usec_t merged_at = now + membership_scale(c, MERGE_WAIT);
     struct addr peer;
 
     if (membership_others_serve(c) && find_running_node(c, &peer)) {
         return RESTORE_NOT;
     }
-    if (!c->restore.is_told) {
+    if (!c->saved.is_told) {
         if (now >= c->restore.until && !self_is_behind(c)) {
             (void)membership_note_add(c, MEMBERSHIP_OUTAGE);
         }
@@ -443,14 +394,14 @@ node_is_back(const struct membership *c, const struct view_node *n)
 static bool
 node_is_ahead(const struct membership *c, const struct view_node *n)
 {
-    usec_t since = n->since > c->ring_changed_at ? n->since : c->ring_changed_at;
+    usec_t since = n->since > c->ring.changed_at ? n->since : c->ring.changed_at;
     bool is_stuck = n->info.first_run > n->info.nonce ||
                     (n->info.phase == PHASE_JOINING &&
                      (n->info.ring_digest == 0 || c->swim_now - since > NEW_WAIT));
 
     return n->place != RING_REPLACED && n->info.id != c->self.id &&
            (n->place != RING_SYNCING ||
-            ring_entry_held(ring_entries_find(c->restore.saved.used, n->info.id))) &&
+            membership_entry_is_held(ring_entries_find(c->saved.rings.used, n->info.id))) &&
            (n->state >= MEMBER_DEAD || (c->self.phase == PHASE_JOINING && !is_stuck));
 }
 
@@ -458,13 +409,13 @@ node_is_ahead(const struct membership *c, const struct view_node *n)
 static bool
 fallback_is_away(const struct membership *c)
 {
-    const struct view *v = c->view, *saved = c->restore.view;
+    const struct view *v = c->view, *saved = c->saved.view;
 
     for (const struct view_node *n = v->node; saved && saved->orphans && n < v->node + v->count;
          n++) {
         bool has_crashed = n->place == RING_REPLACED && n->state >= MEMBER_DEAD;
 
-        if (ring_entry_held(ring_entries_find(c->restore.saved.used, n->info.id)) &&
+        if (membership_entry_is_held(ring_entries_find(c->saved.rings.used, n->info.id)) &&
             (has_crashed || (n->in_ring && node_is_ahead(c, n) && !node_is_back(c, n)))) {
             return v->replicas > 1;
         }
@@ -476,7 +427,7 @@ fallback_is_away(const struct membership *c)
 static bool
 node_has_files(const struct membership *c, const struct view_node *n)
 {
-    usec_t since = n->since > c->ring_changed_at ? n->since : c->ring_changed_at;
+    usec_t since = n->since > c->ring.changed_at ? n->since : c->ring.changed_at;
 
     return n->place != RING_REPLACED && n->info.id != c->self.id &&
            (n->state >= MEMBER_DEAD ||
@@ -487,9 +438,9 @@ node_has_files(const struct membership *c, const struct view_node *n)
 bool
 membership_restore_lacks_files(const struct membership *c)
 {
-    return c->settings->disk.data_dir[0] != '\0' && c->self.weight > 0 && !c->restore.has_served &&
-           write_level_may_exceed_one(c->settings) && membership_is_voted(c) &&
-           c->votes.ring.cluster != c->restore.saved.vote.ring.cluster &&
+    return c->settings->disk.data_dir[0] != '\0' && c->self.weight > 0 &&
+           c->life.served != SERVED_HERE && write_level_may_exceed_one(c->settings) &&
+           membership_is_voted(c) && c->ring.agreed.cluster != c->saved.rings.vote.ring.cluster &&
            !membership_others_serve(c);
 }
 
@@ -500,7 +451,7 @@ membership_is_behind(const struct membership *c)
         return c->out.view_stale || membership_ring_strands(c, node_has_files, node_is_back);
     }
     /* With one replica, no node takes the keys of an absent one. */
-    return c->restore.until != 0 && self_is_behind(c) &&
+    return c->restore.until != 0 && c->life.served == SERVED_NEVER && self_is_behind(c) &&
            (membership_replicas(c) > 1 || !membership_others_serve(c)) &&
            (c->out.view_stale || fallback_is_away(c) ||
             membership_ring_strands(c, node_is_ahead, node_is_back));
@@ -529,7 +480,7 @@ behind_wait(struct membership *c, usec_t now)
         struct ring_entry op = *own;
 
         op.state = RING_SYNCING;
-        membership_ring_propose(c, op, now);
+        membership_request_entry(c, op, now);
     }
     return RESTORE_WAIT;
 }
@@ -575,18 +526,18 @@ membership_restore_look(struct membership *c, usec_t now)
 {
     enum restore_result result;
 
-    if (c->restore.locked_until != 0 && !c->joined) {
+    if (c->restore.locked_until != 0 && !c->life.has_met) {
         /* the rejecting node may be down just now, to get new keys */
         membership_restore_shut(c, now);
     } else if (has_company(c)) {
         c->restore.locked_until = 0;
     }
-    result = c->restore.is_told ? outage_look(c, now) : former_look(c, now);
+    result = c->saved.is_told ? outage_look(c, now) : former_look(c, now);
     if (result == RESTORE_NOT && !membership_others_serve(c)) {
         result = now < c->restore.locked_until ? RESTORE_WAIT
                  : c->restore.until != 0       ? outage_look(c, now)
                                                : newcomer_look(c, now);
-    } else if (result == RESTORE_ALL && !c->restore.is_told) {
+    } else if (result == RESTORE_ALL && !c->saved.is_told) {
         former_tell(c, now);
         c->restore.until = now;
         result = outage_look(c, now); /* its votes may have brought a later ring */

@@ -23,7 +23,7 @@ self_init(struct membership *c, const struct member_info *given, usec_t now)
     c->self.guards = settings_guards(c->settings);
     c->self.incarnation = (uint64_t)(now / INCARNATION_UNIT);
     c->self.weight = set->witness ? 0 : (uint16_t)set->weight;
-    c->self.phase = PHASE_JOINING;
+    membership_life_begin(c, now);
     member_level_set(&c->self, MEMBER_LEVEL);
     c->self.features |= CLUSTER_VOTES | (write_level_uses_quorum(c->settings) ? CLUSTER_QUORUM : 0);
     membership_config_init(c);
@@ -70,7 +70,7 @@ membership_new(const struct membership_config *config, usec_t now)
     rng_init(&c->rng, config->seed);
     c->label = gossip_codec_label(c->settings->cluster.cluster_name);
     c->ops = ring_entries_new();
-    if (c->ops && membership_rings_init(&c->restore.saved) && membership_rings_init(&c->rings) &&
+    if (c->ops && membership_rings_init(&c->saved.rings) && membership_rings_init(&c->rings) &&
         membership_rings_init(&c->disk.votes) && membership_anti_entropy_init(c) &&
         membership_keys_init(c, config)) {
         self_init(c, &config->self, now);
@@ -80,7 +80,7 @@ membership_new(const struct membership_config *config, usec_t now)
         membership_free(c);
         return NULL;
     }
-    membership_ring_init(c, now);
+    membership_failover_init(c, now);
     membership_self_init(c, now);
     c->out.members_moved = c->out.keys_told = true;
     return c;
@@ -96,19 +96,19 @@ membership_free(struct membership *c)
         view_free(c->view);
     }
     membership_complete_fini(c);
-    view_free(c->restore.view);
+    view_free(c->saved.view);
     gossip_crypto_free(c->crypto);
     swim_free(c->swim);
     ring_entries_free(c->ops);
-    membership_rings_fini(&c->restore.saved);
+    membership_rings_fini(&c->saved.rings);
     membership_rings_fini(&c->rings);
     membership_rings_fini(&c->disk.votes);
     buf_free(&c->out.votes);
     consensus_free(c->consensus);
     buf_free(&c->out.bytes);
     free(c->anti_entropy);
-    free(c->absent.items);
-    free(c->given_up.items);
+    free(c->others.absent.items);
+    free(c->failover.given_up.items);
     free(c->superseded.deaths.items);
     free(c->majority.heard.items);
     free(c->unreachable.reports.items);

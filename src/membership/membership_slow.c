@@ -108,7 +108,7 @@ ring_survey(const struct membership *c, bool *ret_is_calm)
 static bool
 ring_is_agreed(const struct membership *c)
 {
-    return membership_is_voted(c) && c->votes.draft == 0 && c->majority.state != MAJORITY_NO;
+    return membership_is_voted(c) && c->ring.draft == 0 && c->majority.state != MAJORITY_NO;
 }
 
 static bool
@@ -160,8 +160,8 @@ demotion_is_due(const struct membership *c, usec_t now)
                                                                                   : NULL;
     bool is_calm;
 
-    if (!own || own->weight == 0 || c->slow.is_demoted || c->stop.stage != STOP_NONE || c->taken ||
-        own->state != (c->self.phase == PHASE_UP ? RING_UP : RING_SYNCING) ||
+    if (!own || own->weight == 0 || c->slow.is_demoted || c->life.stage != STOP_NONE ||
+        c->life.is_taken || own->state != (c->self.phase == PHASE_UP ? RING_UP : RING_SYNCING) ||
         !membership_majority_decides(c, now)) {
         return false;
     }
@@ -183,7 +183,7 @@ replacement_is_due(struct membership *c, usec_t now)
     bool is_calm;
 
     return c->work.device == CLUSTER_DEVICE_FAILS && cluster_entry_is_demoted(entry_of_run(c)) &&
-           c->stop.stage == STOP_NONE && !c->taken && after != 0 &&
+           c->life.stage == STOP_NONE && !c->life.is_taken && after != 0 &&
            membership_is_due(c, c->slow.worked_at + after, now) && keys_have_other_owners(c) &&
            ring_survey(c, &is_calm).nodes > membership_replicas(c) &&
            view_quorum_orphaned_count(c->view) == 0;
@@ -199,11 +199,11 @@ join_is_put_off(struct membership *c, usec_t now)
 
     /* A stall that only restarts its join does not begin a series, but continues one. */
     if (own && own->state == RING_JOINING && s->replaced_at != 0 &&
-        c->paused - s->replaced_at <= SERIES_GAP) {
-        s->replaced_at = c->paused;
+        c->life.paused - s->replaced_at <= SERIES_GAP) {
+        s->replaced_at = c->life.paused;
     }
     if ((own && own->state != RING_REPLACED) || c->self.weight == 0 ||
-        c->self.phase == PHASE_JOINING || c->stop.stage != STOP_NONE || c->taken ||
+        c->self.phase == PHASE_JOINING || c->life.stage != STOP_NONE || c->life.is_taken ||
         !(c->view->quorum.is_used || s->is_for_device) || view_quorum_orphaned_count(c->view) > 0 ||
         !membership_others_serve(c)) {
         return false;
@@ -216,11 +216,12 @@ join_is_put_off(struct membership *c, usec_t now)
         s->pause = ring_survey(c, &is_calm).nodes > 3 ? s->pause : slow_judge_pause(0, 0);
         return membership_slow_stays_out(c, now);
     }
-    if (c->paused == 0 || now - c->paused > SERIES_GAP) {
+    if (c->life.paused == 0 || now - c->life.paused > SERIES_GAP) {
         return false;
     }
-    s->replaced_since = c->paused - s->replaced_at > SERIES_GAP ? c->paused : s->replaced_since;
-    s->replaced_at = c->paused;
+    s->replaced_since =
+        c->life.paused - s->replaced_at > SERIES_GAP ? c->life.paused : s->replaced_since;
+    s->replaced_at = c->life.paused;
     return now - s->replaced_since >= SLOW_JUDGE_TIME && c->work.slow != SLOW_JUDGE_BUSY &&
            ring_can_spare(c);
 }
@@ -282,27 +283,27 @@ membership_slow_step(struct membership *c, usec_t now)
         c->work.device == CLUSTER_DEVICE_SLOW || c->work.device == CLUSTER_DEVICE_FAILS) {
         c->slow.slow_at = now;
     }
-    c->slow.slow_at = c->paused > c->slow.slow_at ? c->paused : c->slow.slow_at;
+    c->slow.slow_at = c->life.paused > c->slow.slow_at ? c->life.paused : c->slow.slow_at;
     c->slow.worked_at = c->work.device != CLUSTER_DEVICE_FAILS ? now : c->slow.worked_at;
     is_out = join_is_put_off(c, now);
     if (is_out && !c->slow.is_demoted) {
         slow_note(c, SLOW_STAYS_OUT, c->self.id, 0);
     }
     if (is_out) {
-        membership_self_step_down(c, now);
+        membership_change_step_down(c, now);
     }
     demotion_follow(c, is_out || cluster_entry_is_demoted(entry_of_run(c)), now);
     is_due = demotion_is_due(c, now);
     handover_announce(c, is_due || is_out, now);
     if (replacement_is_due(c, now)) {
-        membership_self_propose(c, CHANGE_DEMOTE, RING_REPLACED, now);
+        membership_request_own(c, CHANGE_DEMOTE, RING_REPLACED, now);
         return true;
     }
     if (!is_due || (c->self.phase == PHASE_UP && c->work.device == CLUSTER_DEVICE_OK &&
                     membership_takeover_is_due(c, now))) {
         return is_out;
     }
-    membership_self_propose(c, CHANGE_DEMOTE, RING_SYNCING, now);
+    membership_request_own(c, CHANGE_DEMOTE, RING_SYNCING, now);
     return true;
 }
 

@@ -41,14 +41,14 @@ ring_is_complete(const struct membership *c)
     const struct view *v = c->view;
 
     return !v->minority && !v->waits && !v->lacks && membership_anti_entropy_is_verified(c) &&
-           c->applied_digest == c->digest && all_serve(v);
+           c->ring.applied_digest == c->digest && all_serve(v);
 }
 
 void
 membership_stand_in_step(struct membership *c)
 {
     /* A changed ring may start a comparison before it has a view. That does not count. */
-    if (c->digest != c->view_ring_digest) {
+    if (c->digest != c->ring.view_digest) {
         return;
     }
     bool was_complete = c->stand_in.is_complete;

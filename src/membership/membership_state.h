@@ -56,8 +56,6 @@ membership_addr_is(const struct addr *a, const struct addr *b)
 
 /* See membership_votes.c. */
 struct membership_votes {
-    struct vote_ring    ring;    /* the agreed ring that the entries in use come from */
-    uint64_t            draft;   /* how often they have been changed without the voters */
     struct ring_changes request; /* open */
     usec_t              request_at;
     usec_t              stalled_at; /* since when live voters owe it a decision; 0: they do not */
@@ -123,6 +121,9 @@ struct membership_change {
     enum change_kind kind;
     enum ring_state  state;
     usec_t           first_at, last_at; /* of its requests */
+    usec_t           defend_next;       /* it corrects its entry no earlier */
+    usec_t           told_from;         /* stamp of the entry that began the resync */
+    bool             has_drained;       /* its drain has ended while other nodes still drain */
 };
 
 enum barrier_state {
@@ -159,11 +160,76 @@ struct membership_barrier {
 };
 
 /* A stop only moves down this list, and can end in any stage. */
-enum stop_stage {
-    STOP_NONE,
-    STOP_ANNOUNCED, /* it still serves, and finds out which other nodes stop */
-    STOP_KEEPING,   /* replicas take its keys over; it keeps its place in the ring */
-    STOP_DRAINING,  /* it leaves the ring once other nodes have copied its keys */
+enum stop_stage { STOP_NONE, STOP_ANNOUNCED, STOP_KEEPING, STOP_DRAINING };
+
+enum life_state {
+    LIFE_NONE,
+#define LIFE(state, ...) LIFE_##state,
+#include "membership/membership_life.def"
+#undef LIFE
+};
+
+enum life_event {
+    LIFE_ON_STEP_DOWN, /* its entry lets it resync, or it is demoted */
+    LIFE_ON_SERVE,     /* its entry lets it serve */
+    LIFE_ON_ANNOUNCE,  /* a temporary stop begins, which may be that of the whole cluster */
+    LIFE_ON_KEEP,      /* it begins to hand its keys over, and will return */
+    LIFE_ON_DRAIN,     /* it begins to give up its place */
+    LIFE_EVENTS
+};
+
+/* Whether most other nodes can use its data links; see membership_unreachable.h. */
+enum life_reach { UNREACHABLE_NO, UNREACHABLE_GIVES_UP, UNREACHABLE_OUT };
+
+struct membership_life {
+    enum life_state state;
+    enum stop_stage stage; /* of that state; so is c->self.phase */
+    bool stops_early;      /* its stop began before it had joined */
+    bool has_left;         /* that stop has ended */
+    enum life_reach reach;
+    enum { SERVED_NEVER, SERVED_ELSEWHERE, SERVED_HERE } served; /* in this run; in which cluster */
+    bool has_met;       /* another node's full state has arrived */
+    usec_t join_until;  /* it waits for its seeds until then */
+    usec_t taken_until; /* until then, another live node is assumed to have this id */
+    bool is_taken;      /* that held at the last step */
+    usec_t paused;      /* the last pause of the process that was handled */
+    usec_t slept_until; /* after a pause: being declared dead is justified */
+};
+
+struct membership_deadline {
+    usec_t at;       /* of the whole stop; 0: there is none */
+    usec_t until;    /* timeout of the stage */
+    unsigned noted;  /* enum membership_unfinished, as bits: have timed out in the stage */
+    usec_t moved_at; /* the last progress that has moved the timeouts */
+    usec_t acked_at; /* when membership_progress.unacked last changed */
+};
+
+/* c->ops, c->digest and c->view belong to this part too. */
+struct membership_ring {
+    usec_t changed_at;
+    struct vote_ring agreed;   /* the voters' ring that the entries come from */
+    uint64_t draft;            /* how often they have been changed without the voters */
+    uint64_t drafts_ended;     /* how often the voters' ring has replaced a draft */
+    bool uses_facts;           /* the entries are gossiped one by one instead */
+    struct vote_ring replaced; /* the latest agreed ring that facts have replaced */
+    uint64_t view_digest;      /* of the entries that c->view was built from */
+    uint64_t applied_digest;   /* the same of the view that all threads have applied */
+};
+
+struct membership_others {
+    struct membership_list absent; /* the nodes of the ring that are unknown to gossip */
+};
+
+struct membership_failover {
+    struct membership_list given_up; /* node_id: by an operator, but still in the ring */
+    uint64_t drafts_ended;           /* membership_ring.drafts_ended, for that list */
+    usec_t resync_next, forget_next, forget_spread;
+};
+
+struct membership_barrier_end {
+    bool keeps_view;     /* all have confirmed the ring of c->view, which takes keys over */
+    bool is_handed_over; /* so have all former primaries of those keys, even dead ones */
+    bool has_rival;      /* a primary has not confirmed, so two nodes may serve a key for a while */
 };
 #define MEMBERSHIP_POLLED_MAX 16u /* a stopping node polls none if more nodes keep running */
 
@@ -174,23 +240,12 @@ struct membership_takeover {
     bool     is_given_up;
 };
 
-/* See membership_leave.c. */
-struct membership_stop {
-    enum stop_stage     stage;
-    usec_t              deadline;       /* of the whole stop */
-    usec_t              until;          /* timeout of the stage */
-    unsigned            noted;          /* enum membership_unfinished, as bits: reported for it */
-    usec_t              acked_at;       /* when membership_progress.unacked last changed */
-    bool                is_done;
-    bool                is_early;       /* it began before this node had joined */
-    bool                has_drained;    /* its drain has ended while other nodes still drain */
-    bool                offers_last;    /* it offers records that no other node may have */
-    bool                offers_dropped; /* ... or those that a replica has missed */
-    struct membership_takeover takeover;
-    usec_t              moved_at;       /* the last progress that has moved the timeouts */
-    unsigned            others;         /* nodes that had announced a stop at the last check */
-    unsigned            polls;          /* times the other nodes were polled since */
-    unsigned            unanswered;     /* answers that the last poll still lacks, */
+struct membership_leave {
+    bool offers_last;    /* it offers records that no other node may have */
+    bool offers_dropped; /* ... or those that a replica has missed */
+    unsigned others;     /* nodes that had announced a stop at the last check */
+    unsigned polls;      /* times the other nodes were polled since */
+    unsigned unanswered; /* answers that the last poll still lacks, */
     struct addr polled[MEMBERSHIP_POLLED_MAX]; /* from these; port 0: none */
 };
 
@@ -223,22 +278,22 @@ struct membership_former_keys {
     uint64_t     groups[VIEW_QUORUM_WORDS];
 };
 
-/* See membership_restore.c. */
+struct membership_saved {
+    bool has_records;              /* of its last run */
+    struct membership_rings rings; /* at the end of that run */
+    struct view *view;             /* of that ring: view->saved */
+    uint32_t seeds;                /* cluster_member_seeds() at its end */
+    bool was_out;                  /* it served no keys at its end */
+    bool has_handed_over;          /* membership_leave_has_handed_over() at its end */
+    bool owes_repair;              /* that run ended while other nodes were behind */
+    bool is_told;                  /* it has given the saved ring to the other nodes */
+};
+
 struct membership_restore {
-    bool                    has_records;  /* of its last run */
-    struct membership_rings saved;        /* by that run */
-    struct view            *view;         /* of that ring: view->saved */
-    uint32_t                seeds;        /* cluster_member_seeds() at its end */
-    bool                    was_out;      /* it served no keys at its end */
-    bool                    has_handed_over; /* membership_leave_has_handed_over() at its end */
-    bool                    owes_repair;  /* that run ended while other nodes were behind */
-    bool                    has_served;   /* in its present cluster, and in this run */
-    bool                    is_told;      /* it has given the saved ring to the other nodes */
-    bool                    is_noted;     /* it has reported that it waits for other nodes */
-    usec_t                  until;        /* end of the wait for its nodes; 0: none, or it has
-                                             served since */
-    usec_t                  locked_until; /* it starts no cluster until then; 0: not locked out */
-    usec_t                  ask_at;       /* earliest time to request a running node's ring */
+    bool is_noted;       /* it has reported that it waits for other nodes */
+    usec_t until;        /* end of the wait for the nodes of its last run; 0: there were none */
+    usec_t locked_until; /* it starts no cluster until then; 0: not locked out */
+    usec_t ask_at;       /* earliest time to request a running node's ring */
 };
 
 /* See membership_memfile.c. */
@@ -249,8 +304,6 @@ struct membership_memfile {
 
 /* See membership_facts.c. */
 struct membership_facts {
-    bool             in_use;
-    struct vote_ring replaced;    /* the latest agreed ring that facts have replaced */
     usec_t           votes_again; /* it has given up the votes until then; 0: it has not */
     usec_t           tell_next;
 };
@@ -323,7 +376,6 @@ struct membership_superseded {
 
 /* See membership_unreachable.c. */
 struct membership_unreachable {
-    enum { UNREACHABLE_NO, UNREACHABLE_GIVES_UP, UNREACHABLE_OUT } state;
     struct membership_list reports;       /* struct report */
     usec_t                 give_up_until; /* end of UNREACHABLE_GIVES_UP */
     usec_t                 report_until;  /* the first reports of UNREACHABLE_OUT arrive by then */
@@ -359,7 +411,6 @@ struct membership_outbox {
 struct membership {
     struct node            *node;   /* may be NULL */
     struct heartbeat       *heartbeat; /* may be NULL */
-    usec_t                  paused; /* its last pause that was handled */
     const struct settings  *settings;
     struct metrics         *metrics;
     struct rng              rng;
@@ -368,13 +419,8 @@ struct membership {
     struct ring_entries    *ops;
     struct member_info      self;   /* as last passed to swim */
     uint16_t                label;
-    bool                    joined;     /* another node's full state was received */
     bool                    isolated;
     bool                    is_own_seed; /* its seeds include its own address */
-    usec_t                  join_until;
-    usec_t                  taken_until; /* until then, another live node is assumed to have this
-                                            id */
-    bool                    taken;       /* now < taken_until */
     /* Each of these belongs to one file. */
     struct membership_anti_entropy *anti_entropy; /* opaque */
     struct membership_barrier  barrier;
@@ -393,28 +439,26 @@ struct membership {
     struct membership_restore  restore;
     struct membership_slow     slow;
     struct membership_stand_in stand_in;
-    struct membership_stop     stop;
+    struct membership_life life;
+    struct membership_deadline deadline;
+    struct membership_ring ring;
+    struct membership_others others;
+    struct membership_failover failover;
+    struct membership_leave leave;
+    struct membership_takeover takeover;
+    struct membership_saved saved;
     struct membership_superseded superseded;
     struct membership_unreachable unreachable;
     struct membership_votes    votes;
     /* The ring. */
     uint64_t digest; /* of all ring entries */
-    usec_t ring_changed_at, resync_next, forget_next, defend_next;
-    usec_t forget_spread;
     usec_t due;         /* the last wake_at given to the driver */
-    struct membership_list absent;   /* struct absent */
-    struct membership_list given_up; /* node_id: by an operator, but still in the ring */
-    /* This node's ring entry. */
-    usec_t slept_until;   /* after a pause of the process: being declared dead is justified */
-    usec_t told_from;     /* stamp of the ring entry that began the resync */
     /* Keys. */
     struct gossip_crypto *crypto;    /* NULL: nothing is encrypted */
     /* id of the key that decrypted the current packet; 0: plaintext */
     uint64_t              opened_by;
     /* Views. */
     struct view *view;             /* the latest; owned by the driver once view_given */
-    uint64_t     view_ring_digest; /* digest of the shared ring entries that it was built from */
-    uint64_t     applied_digest;   /* the same of the view that all threads have applied */
     /* Rate limits of events. */
     usec_t sealed_next, foreign_next, bad_next, conflict_next, accused_next, refused_next;
     usec_t stranger_next;

@@ -26,7 +26,7 @@ others_have_room(const struct membership *c)
     double all = 0, room = 0;
 
     for (const struct view_node *n = c->view->node; n < c->view->node + c->view->count; n++) {
-        bool stops = n->info.id == c->self.id ? c->stop.deadline != 0 : view_node_steps_down(n);
+        bool stops = n->info.id == c->self.id ? c->deadline.at != 0 : view_node_steps_down(n);
 
         if (n->state < MEMBER_DEAD && (n->info.features & CLUSTER_PARTIAL) != 0) {
             return false;
@@ -45,7 +45,7 @@ others_have_room(const struct membership *c)
     if (c->node) {
         store_get_stats(c->node->store, &s);
     }
-    return (view_is_serving(c->view) || c->stop.deadline != 0) && /* else it may lack its share */
+    return (view_is_serving(c->view) || c->deadline.at != 0) && /* else it may lack its share */
            (double)(s.pages_bytes + s.table_bytes) * all <= (double)s.limit * room;
 }
 

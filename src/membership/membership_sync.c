@@ -13,7 +13,7 @@
 static uint64_t
 members_digest(const struct membership *c)
 {
-    return swim_digest(c->swim) + membership_dead_digest(c) + membership_votes_digest(c);
+    return swim_digest(c->swim) + membership_dead_digest(c) + membership_ring_origin_digest(c);
 }
 
 /* -- receiving --------------------------------------------------------------------------------- */
@@ -102,7 +102,7 @@ is_alive_at(const struct membership *c, const struct addr *addr)
 static bool
 self_is_unsure(const struct membership *c)
 {
-    return c->taken || c->self.phase == PHASE_JOINING || membership_config_lacks_rules(c);
+    return c->life.is_taken || c->self.phase == PHASE_JOINING || membership_config_lacks_rules(c);
 }
 
 /* True if the full state has to be sent. */
@@ -148,15 +148,15 @@ state_add_ring(const struct membership *c, const struct ring_entries *used, stru
 {
     const struct consensus_status *s = consensus_status(c->consensus);
     struct vote_message vote = { .kind = VOTE_NEWS, .flags = VOTE_FACTS,
-                                 .ring = c->facts.replaced };
+                                 .ring = c->ring.replaced };
     struct gossip_message news = { .kind = GOSSIP_VOTE, .vote = &vote }, rules;
     struct cluster_config room;
 
-    if (!c->facts.in_use) {
+    if (!c->ring.uses_facts) {
         vote = (struct vote_message){ .kind = VOTE_NEWS,
                                       .ring = s->ring,
                                       .digest = ring_entries_digest(used) };
-        vote.number = c->votes.draft + (vote.digest != c->digest);
+        vote.number = c->ring.draft + (vote.digest != c->digest);
     }
     if (!state_add_entries(used, GOSSIP_RING, out) ||
         (membership_config_message(c, &room, &rules) && !gossip_codec_append(&rules, out))) {
@@ -206,7 +206,7 @@ state_open(struct membership *c, uint64_t run, struct buf *out)
 bool
 membership_keeps_saved_ring(const struct membership *c)
 {
-    return c->self.phase == PHASE_JOINING || c->stop.is_early ||
+    return c->self.phase == PHASE_JOINING || c->life.stops_early ||
            (membership_first_run_has_to_judge(c) && !view_is_serving(c->view) &&
             c->settings->disk.data_dir[0] != '\0');
 }
@@ -256,13 +256,13 @@ bool
 membership_write_clean_stop(const struct membership *c, struct buf *out)
 {
     const struct ring_entry *own = membership_self_entry(c);
-    usec_t began = membership_clock_past(c, c->stop.takeover.began);
+    usec_t began = membership_clock_past(c, c->takeover.began);
     usec_t lag = c->node ? atomic_load(&c->node->skew.lag) : 0;
     usec_t delivered = c->node ? atomic_load(&c->node->delivered_until) : 0;
     /* No failover has preceded its stop. A draft has no regular stamps. */
-    bool has_served = c->stop.is_done && own && view_dead_count(c->view) == 0 &&
+    bool has_served = c->life.has_left && own && view_dead_count(c->view) == 0 &&
                       !c->view->has_missed && membership_anti_entropy_is_verified(c) &&
-                      (c->self.phase == PHASE_UP || own->stamp >= began || c->votes.draft != 0);
+                      (c->self.phase == PHASE_UP || own->stamp >= began || c->ring.draft != 0);
 
     return membership_keeps_saved_ring(c) ||
            (mark_add(true, MEMBERSHIP_CLEAN_STOP, UINT64_C(1) << 63 | c->stand_in.last_ring, out) &&

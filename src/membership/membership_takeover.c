@@ -15,7 +15,7 @@
 void
 membership_takeover_begin(struct membership *c, usec_t now)
 {
-    struct membership_takeover *t = &c->stop.takeover;
+    struct membership_takeover *t = &c->takeover;
 
     t->began = now;
     t->is_given_up = false;
@@ -24,30 +24,13 @@ membership_takeover_begin(struct membership *c, usec_t now)
     }
 }
 
-void
-membership_takeover_on_progress(struct membership *c, const struct membership_progress *work,
-                                usec_t now)
-{
-    usec_t moved_at = (usec_t)work->moved_at;
-
-    c->stop.acked_at = work->unacked != c->work.unacked ? now : c->stop.acked_at;
-    if (c->stop.stage > STOP_ANNOUNCED && moved_at > c->stop.moved_at && now < c->stop.until &&
-        settings_stop_is_elastic(c->settings)) {
-        usec_t timeout = settings_drain_timeout(c->settings), until = moved_at + timeout;
-
-        c->stop.moved_at = moved_at;
-        c->stop.until = until > c->stop.until ? until : c->stop.until;
-        c->stop.deadline = until + timeout > c->stop.deadline ? until + timeout : c->stop.deadline;
-    }
-}
-
 bool
 membership_takeover_will_return(const struct membership *c)
 {
-    if (c->stop.stage == STOP_NONE) {
+    if (c->life.stage == STOP_NONE) {
         return (c->self.features & CLUSTER_SLOW) != 0;
     }
-    return (c->stop.stage == STOP_ANNOUNCED || c->stop.stage == STOP_KEEPING) &&
+    return (c->life.stage == STOP_ANNOUNCED || c->life.stage == STOP_KEEPING) &&
            (c->settings->disk.data_dir[0] != '\0' || c->settings->ext.memory_file[0] != '\0' ||
             settings_has_flash(c->settings));
 }
@@ -67,12 +50,12 @@ bool
 membership_takeover_is_due(struct membership *c, usec_t now)
 {
     const struct settings_cluster *set = &c->settings->cluster;
-    struct membership_takeover *t = &c->stop.takeover;
+    struct membership_takeover *t = &c->takeover;
     usec_t heard = (usec_t)c->work.fetched_at > t->began ? (usec_t)c->work.fetched_at : t->began;
     usec_t silent = heard + SETTINGS_LIVE(set->peer_timeout) + SILENCE;
-    usec_t moved = c->stop.moved_at > t->began ? c->stop.moved_at : t->began;
+    usec_t moved = c->deadline.moved_at > t->began ? c->deadline.moved_at : t->began;
     usec_t limit =
-        moved + (c->stop.stage == STOP_NONE ? SLOW_WAIT : settings_drain_timeout(c->settings) / 2);
+        moved + (c->life.stage == STOP_NONE ? SLOW_WAIT : settings_drain_timeout(c->settings) / 2);
     struct membership_event *n;
 
     if (t->is_given_up || c->work.taken_over - t->earlier >= takers_count(c->view)) {
@@ -102,6 +85,6 @@ membership_takeover_heir_is_back(struct membership *c, usec_t now)
             last = n->live_since;
         }
     }
-    return last > c->stop.takeover.began &&
+    return last > c->takeover.began &&
            !membership_is_due(c, last + membership_scale(c, MEMBERSHIP_NEWS_FRESH), now);
 }

@@ -128,7 +128,7 @@ cause_tell(struct membership *c, bool all, usec_t now)
 static void
 self_return(struct membership *c, usec_t now)
 {
-    c->unreachable.state = UNREACHABLE_NO;
+    membership_life_set_reach(c, UNREACHABLE_NO);
     c->unreachable.reports.count = 0;
     c->self.features &= ~(uint64_t)CLUSTER_UNREACHABLE;
     membership_anti_entropy_request(c, REASON_REACHABLE, now);
@@ -143,11 +143,11 @@ membership_unreachable_step(struct membership *c, usec_t now)
     size_t bad = reports_sweep(c, now);
     bool are_late = reports_are_late(c, now);
 
-    switch (u->state) {
+    switch (c->life.reach) {
     case UNREACHABLE_NO:
         if (bad > 1 && 2 * bad >= swim_alive(c->swim) && !are_late && c->self.weight > 0 &&
-            c->self.phase != PHASE_JOINING && c->stop.stage == STOP_NONE) {
-            u->state = UNREACHABLE_GIVES_UP;
+            c->self.phase != PHASE_JOINING && c->life.stage == STOP_NONE) {
+            membership_life_set_reach(c, UNREACHABLE_GIVES_UP);
             u->give_up_until = now + membership_scale_up(c, GIVE_UP_MAX);
             membership_wake_by(c, now + 1);
             (void)membership_note(c, MEMBERSHIP_UNREACHABLE, true);
@@ -157,13 +157,13 @@ membership_unreachable_step(struct membership *c, usec_t now)
         if (c->self.phase != PHASE_UP || membership_is_due(c, u->give_up_until, now)) {
             c->self.features |= CLUSTER_UNREACHABLE;
             membership_announce(c, now);
-            u->state = UNREACHABLE_OUT;
+            membership_life_set_reach(c, UNREACHABLE_OUT);
             cause_tell(c, true, now);
             u->report_until = now + membership_scale_up(c, REPORT_LASTS);
         }
         break;
     case UNREACHABLE_OUT:
-        if (c->stop.stage == STOP_NONE && now >= u->report_until && !are_late &&
+        if (c->life.stage == STOP_NONE && now >= u->report_until && !are_late &&
             (u->reports.count == 0 || 2 * bad < u->reports.count)) {
             self_return(c, now);
         } else if (membership_is_due(c, u->tell_at, now)) {

@@ -2,7 +2,6 @@
  * membership_view.c - builds the cluster views for the workers.
  */
 #include "cluster/view.h"
-#include "cluster/quorum_status.h"
 #include "membership/membership_impl.h"
 #include <assert.h>
 #include <string.h>
@@ -102,59 +101,25 @@ view_instruct(struct membership *c, struct view *v)
     if (v->waits && c->barrier.state == BARRIER_TAKES_OVER) {
         view_take_over(v, c->view->before ? c->view->before : c->view);
     }
-    v->told_from = c->told_from;
+    v->told_from = c->change.told_from;
     v->minority = c->majority.state == MAJORITY_NO || c->majority.skipped != 0;
     v->is_foreign = c->complete.came_from != 0;
     v->will_return = membership_takeover_will_return(c);
-    v->drains = c->stop.stage == STOP_DRAINING;
+    v->drains = c->life.stage == STOP_DRAINING;
     v->keeps_keys = !v->drains && membership_stopped_stays(c, c->self.id, false);
     membership_first_run_instruct(c, v);
     membership_anti_entropy_instruct(c, v);
 }
 
+/* Replaces c->view, with the instructions for the workers brought up to date. */
 static void
-quorum_metrics_set(struct membership *c, const struct view *v)
-{
-    static const enum metric of_keys[] = {
-        [QUORUM_STATUS_UNUSED] = M_QUORUM_UNUSED,   [QUORUM_STATUS_MIXED] = M_QUORUM_MIXED,
-        [QUORUM_STATUS_SERVED] = M_QUORUM_SERVED,   [QUORUM_STATUS_WAITING] = M_QUORUM_WAITING,
-        [QUORUM_STATUS_REFUSED] = M_QUORUM_REFUSED,
-    };
-    struct quorum_status s = quorum_status_of(v);
-
-    for (size_t i = 0; i < sizeof of_keys / sizeof *of_keys; i++) {
-        metric_set(c->metrics, of_keys[i], i == s.keys);
-    }
-    metric_set(c->metrics, M_CLUSTER_EPOCH, (int64_t)s.ring.epoch);
-    metric_set(c->metrics, M_CLUSTER_GENERATION, (int64_t)s.ring.generation);
-    metric_set(c->metrics, M_CLUSTER_VOTERS, s.ring.voter_count);
-    metric_set(c->metrics, M_CLUSTER_VOTER, quorum_status_is_voter(v, c->self.id));
-    metric_set(c->metrics, M_CLUSTER_LEASE, s.has_lease);
-    metric_set(c->metrics, M_CLUSTER_ORPHANED, s.orphaned);
-    metric_set(c->metrics, M_CLUSTER_MINORITY,
-               c->majority.is_noted || quorum_status_lacks_majority(v));
-}
-
-void
-membership_view_set(struct membership *c, struct view *v)
-{
-    if (!c->out.view_given) {
-        view_free(c->view);
-    }
-    c->view = v;
-    c->out.view_given = false;
-    metric_set(c->metrics, M_CLUSTER_VIEW, (int64_t)v->number);
-    quorum_metrics_set(c, v);
-}
-
-void
-membership_view_take(struct membership *c, struct view *v)
+view_take(struct membership *c, struct view *v, bool is_built)
 {
     uint64_t ready = c->self.ready;
 
-    v->paused = c->paused;
+    v->paused = c->life.paused;
     view_instruct(c, v);
-    membership_view_set(c, v);
+    membership_quorum_publish(c, v, is_built);
     /* While it joins, an announcement would replace the digest of its last run. */
     c->out.tell_ready |= ready != c->self.ready && c->self.phase != PHASE_JOINING &&
                      (ready == 0 || v->next_ring_id != v->ring_id);
@@ -164,7 +129,7 @@ membership_view_take(struct membership *c, struct view *v)
 bool
 membership_view_init(struct membership *c)
 {
-    c->view = view_make(c, c->ops);
+    membership_ring_set_view(c, view_make(c, c->ops), false);
     return c->view != NULL;
 }
 
@@ -209,11 +174,42 @@ membership_view_step(struct membership *c, usec_t now)
     membership_anti_entropy_on_view(c, v, now);
     membership_former_keys_on_view(c, v, now);
     membership_stand_in_on_view(c, v, now);
-    c->view_ring_digest = c->digest;
-    membership_view_take(c, v);
+    view_take(c, v, true);
     c->out.view_stale = false;
     c->out.view_soon = now + VIEW_PER_NODE * v->count;
     /* Ring changes, barriers and deaths do not wait for this. */
     c->out.view_next = c->out.view_soon + VIEW_EVERY +
                    (swim_alive(c->swim) >= VIEW_CROWD ? membership_exchange_pause(c) : 0);
+}
+
+void
+membership_view_on_progress(struct membership *c)
+{
+    struct view *v = membership_anti_entropy_is_swept(c, c->work.swept)
+                         ? view_copy(c->view, c->view->number + 1)
+                         : NULL;
+
+    if (v) {
+        view_forget_past(v);
+        view_take(c, v, false);
+    }
+}
+
+void
+membership_view_on_barrier(struct membership *c, struct membership_barrier_end end, usec_t now)
+{
+    struct view *v = end.keeps_view ? view_copy(c->view, c->view->number + 1) : NULL;
+
+    c->out.view_next = now;
+    if (v && end.is_handed_over) {
+        membership_quorum_on_handover(c, v);
+    }
+    if (v) {
+        view_take(c, v, false);
+    } else {
+        c->out.view_stale = true;
+    }
+    if (end.has_rival && c->self.phase == PHASE_UP) {
+        membership_anti_entropy_request(c, REASON_BARRIER_TIMEOUT, now);
+    }
 }

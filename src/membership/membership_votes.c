@@ -8,7 +8,6 @@
  * ring that only such nodes use. The higher draft replaces the lower one as a whole. Every draft is
  * discarded when the voters are back, unless it has become the first ring of a new series.
  */
-#include "base/hash.h"
 #include "membership/membership_impl.h"
 #include "settings/write_level.h"
 #include "node/core/node.h"
@@ -62,15 +61,6 @@ ring_fetch(void *arg, node_id from)
     membership_fetch(c, from, c->votes.now);
 }
 
-uint64_t
-membership_votes_digest(const struct membership *c)
-{
-    const struct vote_ring *r = &status_of(c)->ring;
-    uint64_t part[4] = { r->founded, r->epoch, c->votes.draft, c->digest };
-
-    return membership_is_voted(c) ? hash_bytes(part, sizeof part) | 1 : 0;
-}
-
 /* -- the ring in use --------------------------------------------------------------------------- */
 
 static bool
@@ -114,12 +104,12 @@ static bool
 self_is_newcomer(const struct membership *c, const struct vote_ring *was, usec_t now)
 {
     uint64_t cluster = status_of(c)->ring.cluster;
-    bool is_alone = ring_plan_size(was == &c->votes.ring ? c->ops : c->restore.saved.used) <= 1;
+    bool is_alone = ring_plan_size(was == &c->ring.agreed ? c->ops : c->saved.rings.used) <= 1;
 
     return was->generation != 0
                ? was->cluster != cluster &&
                      (is_alone || c->self.search != SEARCH_DONE ||
-                      (was == &c->votes.ring &&
+                      (was == &c->ring.agreed &&
                        membership_votes_is_premature(c, was, c->ops, status_of(c)->entries, now)))
                : c->self.phase == PHASE_JOINING && is_alone &&
                      !consensus_is_founder(c->consensus, cluster);
@@ -131,8 +121,8 @@ ring_use(struct membership *c, const struct ring_entries *entries,
          const struct ring_changes *changes, uint64_t draft, usec_t now)
 {
     struct ring_entries *copy = ring_entries_copy(entries, changes);
-    bool is_first = c->votes.ring.generation == 0 && c->self.phase == PHASE_JOINING;
-    const struct vote_ring *was = is_first ? &c->restore.saved.vote.ring : &c->votes.ring;
+    bool is_first = c->ring.agreed.generation == 0 && c->self.phase == PHASE_JOINING;
+    const struct vote_ring *was = is_first ? &c->saved.rings.vote.ring : &c->ring.agreed;
 
     if (!copy) {
         metric_add(c->metrics, M_MALLOC_FAILS, 1);
@@ -144,14 +134,10 @@ ring_use(struct membership *c, const struct ring_entries *entries,
     }
     if (was->generation != 0 && was->cluster != status_of(c)->ring.cluster) {
         (void)membership_note_add(c, MEMBERSHIP_MERGED);
-        membership_restore_on_merge(c);
+        membership_life_on_merge(c);
         membership_complete_on_merge(c, was->cluster, status_of(c)->ring.cluster);
     }
-    if (c->votes.draft != 0 && draft == 0) {
-        c->given_up.count = 0; /* such nodes may run on the voters' side */
-    }
-    c->votes.ring = status_of(c)->ring;
-    c->votes.draft = draft;
+    membership_ring_use_votes(c, draft);
     c->votes.stalled_at = 0;
     if (ring_entries_digest(copy) != c->digest) {
         c->votes.request.count = 0;
@@ -164,10 +150,10 @@ static void
 ring_follow(struct membership *c, usec_t now)
 {
     const struct consensus_status *s = status_of(c);
-    bool is_back = c->votes.draft != 0 && c->majority.state == MAJORITY_YES &&
+    bool is_back = c->ring.draft != 0 && c->majority.state == MAJORITY_YES &&
                    s->has_majority && !c->out.view_stale;
 
-    if (is_back || ring_plan_order(&s->ring, &c->votes.ring) != 0) {
+    if (is_back || ring_plan_order(&s->ring, &c->ring.agreed) != 0) {
         ring_use(c, s->entries, NULL, 0, now);
     }
 }
@@ -184,6 +170,13 @@ membership_votes_request(struct membership *c, const struct ring_entry *op, usec
     if (!open || open->kind != op->kind || open->state != op->state) {
         (void)ring_changes_add(request, op); /* else after the next change */
     }
+}
+
+void
+membership_votes_withdraw(struct membership *c)
+{
+    c->votes.request.count = 0;
+    c->votes.stalled_at = 0;
 }
 
 void
@@ -243,8 +236,8 @@ membership_votes_learn(struct membership *c, const struct membership_rings *hear
     consensus_learn(c->consensus, &vote->ring, agreed, now);
     if (vote->number != 0 && vote->number < VOTE_NUMBER_MAX / 2 && vote->digest == digest &&
         self_is_cut_off(c) && ring_plan_order(&vote->ring, &status_of(c)->ring) == 0 &&
-        (ring_plan_order(&vote->ring, &c->votes.ring) != 0 || vote->number > c->votes.draft ||
-         (vote->number == c->votes.draft && digest > c->digest))) {
+        (ring_plan_order(&vote->ring, &c->ring.agreed) != 0 || vote->number > c->ring.draft ||
+         (vote->number == c->ring.draft && digest > c->digest))) {
         ring_use(c, heard->used, NULL, vote->number, now);
     }
     ring_follow(c, now);
@@ -283,7 +276,7 @@ membership_votes_found(struct membership *c, const struct ring_changes *changes,
     }
     c->votes.now = now;
     first = ring_entries_copy(c->ops, changes);
-    ok = first && consensus_found(c->consensus, &c->facts.replaced, first, now);
+    ok = first && consensus_found(c->consensus, &c->ring.replaced, first, now);
     ring_entries_free(first);
     metric_add(c->metrics, M_MALLOC_FAILS, !ok);
     if (ok) {
@@ -308,7 +301,7 @@ start_step(struct membership *c, usec_t now)
 {
     if (c->votes.request.count > 0 &&
         ((membership_self_is_lowest(c) && !others_may_hold_locks(c)) ||
-         membership_is_due(c, c->join_until, now))) {
+         membership_is_due(c, c->life.join_until, now))) {
         (void)membership_votes_found(c, &c->votes.request, now);
     }
 }
@@ -316,14 +309,14 @@ start_step(struct membership *c, usec_t now)
 static void
 draft_step(struct membership *c, usec_t now)
 {
-    usec_t at = c->votes.request_at + (c->votes.draft != 0 ? 0 : DRAFT_WAIT);
+    usec_t at = c->votes.request_at + (c->ring.draft != 0 ? 0 : DRAFT_WAIT);
 
     if (ring_changes_find(&c->votes.request, 0) && ring_entries_find(c->ops, 0)) {
         return; /* only the voters change the cluster's settings; the request expires */
     }
     if (c->votes.request.count > 0 && self_is_cut_off(c) && !status_of(c)->is_founding &&
         !c->out.view_stale && membership_is_due(c, at, now)) {
-        ring_use(c, c->ops, &c->votes.request, c->votes.draft + 1, now);
+        ring_use(c, c->ops, &c->votes.request, c->ring.draft + 1, now);
     }
 }
 
@@ -349,13 +342,13 @@ membership_votes_step(struct membership *c, usec_t now)
     /* A node that waits for the others after a restart may not have the latest ring yet. */
     bool is_entering = c->self.phase != PHASE_JOINING || v->request.count > 0;
     struct consensus_report report = {
-        .request = v->draft == 0 ? &v->request : NULL,
+        .request = c->ring.draft == 0 ? &v->request : NULL,
         .founds = is_entering && is_current && !c->settings->cluster.witness ? c->ops : NULL,
-        .is_restored = c->restore.is_told && c->self.phase == PHASE_JOINING,
+        .is_restored = c->saved.is_told && c->self.phase == PHASE_JOINING,
         .saved = c->work.votes_saved,
     };
 
-    if (c->facts.in_use) {
+    if (c->ring.uses_facts) {
         return;
     }
     if (v->request.count > 0) {
@@ -367,7 +360,7 @@ membership_votes_step(struct membership *c, usec_t now)
     }
     /* A stall is to show that UDP is blocked. An unreachable node has heard by UDP that TCP is. */
     if (v->request.count == 0 || self_is_cut_off(c) || voter_is_suspect(c) ||
-        membership_is_late(c, now) || c->unreachable.state != UNREACHABLE_NO) {
+        membership_is_late(c, now) || c->life.reach != UNREACHABLE_NO) {
         v->stalled_at = 0;
     } else if (v->stalled_at == 0) {
         v->stalled_at = now;

@@ -12,7 +12,7 @@ static inline void
 old_release_drop_votes(struct membership *c)
 {
     c->self.features &= ~(uint64_t)CLUSTER_VOTES;
-    c->facts.in_use = true;
+    c->ring.uses_facts = true;
 }
 
 /* Call right after membership_new(). */

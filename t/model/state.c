@@ -145,24 +145,24 @@ put_control(struct paper *p, const struct membership *c, const struct swim *s)
 {
     const struct membership_anti_entropy *a = c->anti_entropy;
     const bool flags[] = {
-        c->joined, a->ring_missed, a->copied, a->caught_up, c->out.view_stale, a->misses_some,
-        a->had_gap, c->stop.is_done, c->stop.has_drained, c->stop.offers_last,
-        c->stop.offers_dropped,
+        c->life.has_met, a->ring_missed, a->copied, a->caught_up, c->out.view_stale, a->misses_some,
+        a->had_gap, c->life.has_left, c->change.has_drained, c->leave.offers_last,
+        c->leave.offers_dropped,
     };
 
-    put_ring(p, c->votes.ring.epoch, c->ops);
+    put_ring(p, c->ring.agreed.epoch, c->ops);
     for (unsigned k = 0; k < c->votes.request.count; k++) {
         put_entry(p, &c->votes.request.at[k]);
     }
     put(p, (uint64_t)c->votes.request.count << 8 | c->change.kind);
-    put(p, c->stop.stage << 12 | c->majority.state << 8 | c->barrier.state << 4 | c->self.phase);
+    put(p, c->life.stage << 12 | c->majority.state << 8 | c->barrier.state << 4 | c->self.phase);
     for (size_t k = 0; k < sizeof flags / sizeof *flags; k++) {
         put(p, flags[k]);
     }
-    put_rank(p, STAMPS + (unsigned)(c->self.id - MODEL_ID), (uint64_t)c->told_from);
+    put_rank(p, STAMPS + (unsigned)(c->self.id - MODEL_ID), (uint64_t)c->change.told_from);
     put_digest(p, c->self.ready);
     put_digest(p, c->digest);
-    put_digest(p, c->applied_digest);
+    put_digest(p, c->ring.applied_digest);
     put_digest(p, !membership_barrier_is_open(c) ? 0 : c->barrier.digest);
     for (size_t k = 0; membership_barrier_is_open(c) && k < c->barrier.confirmed.count; k++) {
         put(p, ((const node_id *)c->barrier.confirmed.items)[k]);

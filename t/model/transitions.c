@@ -34,7 +34,7 @@ do_talk(struct world *w, int i, int j)
     size_t count = ring_write(from, &vote, m);
     bool news = swim_model_gossip(&from->swim, &swim);
 
-    if (!news && from->control.digest == was->control.digest && was->control.joined) {
+    if (!news && from->control.digest == was->control.digest && was->control.life.has_met) {
         return false;
     }
     world_own(w, j)->swim = swim;
@@ -63,7 +63,7 @@ do_ask(struct world *w, int i, int j)
     if (cause) {
         m[1].op = *cause;
     } else if (theirs->joined) {
-        consensus_learn(&world_own(w, j)->consensus, &c->votes.ring, c->ops, 0);
+        consensus_learn(&world_own(w, j)->consensus, &c->ring.agreed, c->ops, 0);
         node_control(w, j);
     }
     node_hear(w, j, i, false, m, cause ? 2 : 1);
@@ -115,7 +115,7 @@ do_vote(struct world *w, int i)
 static bool
 do_follow(struct world *w, int i)
 {
-    if (!w->node[i]->control.joined && w->node[i]->control.self.phase == PHASE_JOINING) {
+    if (!w->node[i]->control.life.has_met && w->node[i]->control.self.phase == PHASE_JOINING) {
         return false; /* the voters do not know of it */
     }
     if (w->node[i]->consensus.status.ring.epoch == w->voters.status.ring.epoch) {
@@ -254,7 +254,7 @@ transition_apply(struct world *w, struct transition m)
     case MOVE_PAGE:
         return n->runs && worker_page(w, m.i, m.j, m.w);
     case MOVE_EXIT:
-        return n->runs && n->control.stop.is_done && do_exit(w, m.i);
+        return n->runs && n->control.life.has_left && do_exit(w, m.i);
     case MOVE_MISS:
         return both == false && n->runs && w->node[m.j]->run > 0 && do_bury(w, m.i, m.j);
     case MOVE_GAP:
@@ -278,7 +278,7 @@ transition_apply(struct world *w, struct transition m)
     case MOVE_BURY:
         return both && do_bury(w, m.i, m.j);
     case MOVE_REST:
-        return n->runs && w->left.rests > 0 && n->control.stop.stage == STOP_NONE &&
+        return n->runs && w->left.rests > 0 && n->control.life.stage == STOP_NONE &&
                do_rest(w, m.i, m.j);
     case MOVE_DROP:
         return both && w->left.drops > 0 && n->track[m.w][m.j].flights > 0 &&

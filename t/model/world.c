@@ -143,13 +143,14 @@ world_time(const struct world *w)
 static void
 control_due(struct membership *c, usec_t now)
 {
-    c->due = c->out.view_next = c->out.view_soon = c->defend_next = c->facts.tell_next = 0;
-    c->ring_changed_at = c->majority.skips_until = c->slept_until = c->taken_until = 0;
-    c->resync_next = c->forget_next = c->out.differs_next = c->majority.poll_next = LATER;
+    c->due = c->out.view_next = c->out.view_soon = c->change.defend_next = c->facts.tell_next = 0;
+    c->ring.changed_at = c->majority.skips_until = c->life.slept_until = c->life.taken_until = 0;
+    c->failover.resync_next = c->failover.forget_next = c->out.differs_next =
+        c->majority.poll_next = LATER;
     c->barrier.ask_at = 0;
-    c->stop.deadline = LATER;
-    c->stop.acked_at = now;
-    c->stop.unanswered = 0; /* a stopping node decides by what it has heard so far */
+    c->deadline.at = LATER;
+    c->deadline.acked_at = now;
+    c->leave.unanswered = 0; /* a stopping node decides by what it has heard so far */
     c->barrier.since = c->majority.poll_since = c->votes.request_at = now;
 }
 
@@ -192,7 +193,7 @@ control_break(struct membership *c)
     if (model.without == RULE_COPY && c->self.phase == PHASE_UP &&
         c->change.kind == CHANGE_RESYNC) {
         c->votes.request.count = 0;
-        membership_self_propose(c, CHANGE_SERVE, RING_UP, c->barrier.since + 1);
+        membership_request_own(c, CHANGE_SERVE, RING_UP, c->barrier.since + 1);
     }
 }
 
@@ -356,7 +357,7 @@ node_start(struct world *w, int i, bool alone)
     free(c->anti_entropy);
     n->swim = *c->swim;
     n->control.swim = &n->swim;
-    n->control.join_until = LATER;
+    n->control.life.join_until = LATER;
     free(c->swim);
     free(c);
     n->runs = true;
@@ -396,10 +397,10 @@ node_end(struct node *n)
         sight_use(&n->lives[k], NULL);
     }
     ring_entries_free(c->ops);
-    membership_rings_fini(&c->restore.saved);
+    membership_rings_fini(&c->saved.rings);
     membership_rings_fini(&c->rings);
     buf_free(&c->out.bytes);
-    struct membership_list *lists[] = { &c->absent,
+    struct membership_list *lists[] = { &c->others.absent,
                                         &c->out.send,
                                         &c->out.sync,
                                         &c->out.tcp,
@@ -445,7 +446,7 @@ node_copy(const struct node *was)
     c->anti_entropy = &n->anti_entropy;
     c->swim = &n->swim;
     c->out.bytes = (struct buf){ 0 };
-    c->absent = c->out.send = c->out.sync = c->out.tcp = c->out.note = c->message = c->info =
+    c->others.absent = c->out.send = c->out.sync = c->out.tcp = c->out.note = c->message = c->info =
         (struct membership_list){ 0 };
     c->barrier.confirmed = ids_copy(c, &was->control.barrier.confirmed);
     c->barrier.neighbours = ids_copy(c, &was->control.barrier.neighbours);
@@ -454,7 +455,7 @@ node_copy(const struct node *was)
     c->consensus = &n->consensus;
     c->ops = ring_entries_copy(was->control.ops, NULL);
     /* No modelled node restarts with records. */
-    if (!c->ops || !membership_rings_init(&c->restore.saved) || !membership_rings_init(&c->rings)) {
+    if (!c->ops || !membership_rings_init(&c->saved.rings) || !membership_rings_init(&c->rings)) {
         abort();
     }
     n->made->users++;

@@ -199,20 +199,22 @@ __wrap_replicate_touch(struct exec_ctx *x, struct store_txn *t)
     key_probe_changed(x->worker->ctx, t->key);
 }
 
-__typeof__(membership_self_step) __real_membership_self_step, __wrap_membership_self_step;
+/* It is the step that follows that of the barrier. */
+__typeof__(membership_unreachable_step) __real_membership_unreachable_step,
+    __wrap_membership_unreachable_step;
 
 void
-__wrap_membership_self_step(struct membership *c, usec_t now)
+__wrap_membership_unreachable_step(struct membership *c, usec_t now)
 {
-    __real_membership_self_step(c, now);
     if (membership_barrier_is_open(c) && mutant_triggers(MUTANT_HASTY, 1)) {
         c->barrier.state = BARRIER_PASSED;
     }
     /* The voters tell all nodes at once. A slow former primary is what the barrier is for. */
     if (run_current && run_current->mutant == MUTANT_HASTY && c->out.view_stale &&
         view_is_serving(c->view) && !cluster_entry_is_serving(membership_self_entry(c))) {
-        c->out.view_next = c->ring_changed_at + 50 * USEC_PER_MSEC;
+        c->out.view_next = c->ring.changed_at + 50 * USEC_PER_MSEC;
     }
+    __real_membership_unreachable_step(c, now);
 }
 
 /* Evicts the newest copies of a key that another node has an older copy of. Memory pressure alone

@@ -459,9 +459,9 @@ node_place(struct large_cluster *c, struct membership *m, unsigned running)
         memcpy(op.zone, other->zone, sizeof op.zone);
         (void)ring_entries_merge(m->ops, &op);
     }
-    m->digest = m->view_ring_digest = m->applied_digest = ring_entries_digest(m->ops);
-    m->joined = true;
-    m->self.phase = PHASE_UP;
+    m->digest = m->ring.view_digest = m->ring.applied_digest = ring_entries_digest(m->ops);
+    m->life.has_met = true;
+    membership_life_on(m, LIFE_ON_SERVE);
     m->self.ring_ops = ring_entries_count(m->ops);
     m->self.ring_digest = m->digest;
     view_free(m->view);
@@ -517,7 +517,7 @@ node_introduce(struct large_cluster *c, struct membership *m, const struct swim_
     need(membership_view_init(m) ? m : NULL);
     m->out.view_stale = true; /* the next view tells the consensus of the members */
     consensus_learn(m->consensus, ring, m->ops, c->now);
-    m->votes.ring = *ring;
+    m->ring.agreed = *ring;
 }
 
 void

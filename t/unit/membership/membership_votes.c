@@ -14,7 +14,7 @@ ring_of(int i)
 static uint64_t
 draft_of(int i)
 {
-    return world.node[i].control->votes.draft;
+    return world.node[i].control->ring.draft;
 }
 
 /* Checks that all running nodes serve by the agreed ring, and by no draft. */
@@ -189,7 +189,7 @@ Test(membership_votes, more_changes_than_fit_one_epoch_take_several)
     for (node_id id = 1; id <= 3 * RING_CHANGES_MAX; id++) {
         struct ring_entry op = { .kind = RING_ENTRY_MEMBER, .node = id, .state = RING_JOINING };
 
-        membership_ring_propose(c, op, world.now);
+        membership_request_entry(c, op, world.now);
         if (id % RING_CHANGES_MAX == 0) {
             world.node[1].wake = world.now;
             pass(20 * MSEC);
@@ -385,8 +385,8 @@ Test(membership_votes, only_voters_take_an_unknown_node_of_the_ring_for_dead)
         struct membership *c = world.node[i].control;
         bool is_voter = ring_plan_voter(ring_of(i), id_of(i)) >= 0;
 
-        (void)membership_ring_dead(c, &unknown, world.now);
-        cr_expect(eq(i64, membership_ring_dead(c, &unknown, world.now + 5 * SEC),
+        (void)membership_dead_since(c, &unknown, world.now);
+        cr_expect(eq(i64, membership_dead_since(c, &unknown, world.now + 5 * SEC),
                      is_voter ? world.now : INT64_MAX));
     }
 }
