@@ -8,153 +8,7 @@
 #define ROUTINE_MAX  (USEC_PER_SEC / 2) /* ... but for no longer than this */
 #define ROUNDS_MAX   4u /* of the steps in one call; a single voter decides at once */
 
-/* -- output of swim ---------------------------------------------------------------------------- */
-
-static const enum metric change_metric[] = {
-    [SWIM_JOINED] = M_CLUSTER_JOINED,       [SWIM_CHANGED] = METRICS,
-    [SWIM_SUSPECTED] = M_CLUSTER_SUSPECTED, [SWIM_REFUTED] = M_CLUSTER_REFUTED,
-    [SWIM_DIED] = M_CLUSTER_DIED,           [SWIM_RETURNED] = M_CLUSTER_RETURNED,
-    [SWIM_LEFT] = M_CLUSTER_LEFT,           [SWIM_FORGOTTEN] = METRICS,
-    [SWIM_SELF_REFUTED] = M_CLUSTER_ACCUSED,     [SWIM_CONFLICT] = M_CLUSTER_CONFLICTS,
-    [SWIM_REFUSED] = M_CLUSTER_REFUSED,     [SWIM_REPORTED] = METRICS,
-};
-
-/* True if the change becomes an event. Rate-limits kinds that any sender can trigger. */
-static bool
-change_is_noted(struct membership *c, const struct swim_change *ch, bool matters, usec_t now)
-{
-    usec_t *next = ch->kind == SWIM_SELF_REFUTED   ? &c->accused_next
-                   : ch->kind == SWIM_REFUSED ? &c->refused_next
-                                              : NULL;
-
-    if (next && now < *next) {
-        return false;
-    }
-    if (next) {
-        *next = now + MEMBERSHIP_NOTE_EVERY;
-    }
-    return ch->kind != SWIM_REPORTED && (ch->kind != SWIM_CHANGED || matters);
-}
-
-void
-membership_call(struct membership *c, const struct addr *addr)
-{
-    struct addr *a = membership_list_add(c, &c->out.sync, sizeof *a);
-
-    if (a) {
-        *a = *addr;
-    }
-}
-
-void
-membership_fetch(struct membership *c, node_id id, usec_t now)
-{
-    struct swim_member m;
-
-    if (now >= c->out.differs_next && swim_member_find(c->swim, id, &m)) {
-        c->out.differs_next = now + MEMBERSHIP_DIFFERS_EVERY + membership_exchange_pause(c);
-        membership_call(c, &m.info->addr);
-    }
-}
-
-static void
-change_take(struct membership *c, const struct swim_change *ch, usec_t now)
-{
-    struct swim_member m = { 0 };
-    bool known = swim_member_find(c->swim, ch->id, &m);
-    bool matters = !known || ch->kind != SWIM_CHANGED || membership_view_cares(c, m.info);
-    struct membership_event *n = NULL;
-
-    if (change_metric[ch->kind] != METRICS) {
-        metric_add(c->metrics, change_metric[ch->kind], 1);
-    }
-    if (ch->kind == SWIM_SUSPECTED || ch->kind == SWIM_DIED) {
-        membership_majority_poll(c, now);
-    }
-    if (ch->kind == SWIM_SELF_REFUTED && ch->is_dead && membership_anti_entropy_was_away(c)) {
-        membership_anti_entropy_request(c, REASON_DECLARED_DEAD, now);
-    }
-    if (known) {
-        membership_facts_on_member(c, &m);
-    }
-    if (known && c->crypto) {
-        gossip_crypto_set_run(c->crypto, ch->id, m.info->nonce);
-    }
-    c->out.members_moved = true;
-    c->out.view_stale |= matters;
-    if (ch->kind == SWIM_DIED && c->out.view_soon < c->out.view_next) {
-        c->out.view_next = c->out.view_soon; /* the suspicion may just have caused a view */
-    }
-    if (change_is_noted(c, ch, matters, now)) {
-        n = membership_note_add(c, MEMBERSHIP_MEMBER);
-    }
-    if (n) {
-        n->change = (int)ch->kind;
-        n->from = ch->from;
-        n->addr = ch->addr;
-        n->info.id = ch->id;
-        if (known) {
-            n->info = *m.info;
-        }
-    }
-}
-
-void
-membership_swim_step(struct membership *c, const struct swim_event *ev, usec_t now)
-{
-    struct swim_out out = { 0 };
-
-    c->swim_now = now;
-    if (swim_step(c->swim, ev, now, &out)) {
-        metric_add(c->metrics, M_MALLOC_FAILS, 1);
-    }
-    for (size_t i = 0; i < out.send_count; i++) {
-        membership_packet_seal(c, &out.send[i], membership_keys_first(c));
-    }
-    for (size_t i = 0; i < out.sync_count; i++) {
-        membership_call(c, &out.sync[i]);
-    }
-    for (size_t i = 0; i < out.tcp_count; i++) {
-        struct swim_tcp *t = membership_list_add(c, &c->out.tcp, sizeof *t);
-
-        if (t) {
-            *t = out.tcp[i];
-        }
-    }
-    for (size_t i = 0; i < out.change_count; i++) {
-        change_take(c, &out.change[i], now);
-    }
-    c->swim_wake = out.wake_at;
-}
-
-void
-membership_announce(struct membership *c, usec_t now)
-{
-    struct member_info said = c->self;
-
-    if (c->life.reach == UNREACHABLE_OUT) {
-        return; /* a new incarnation would end its death */
-    }
-    said.phase = c->life.stage == STOP_ANNOUNCED ? PHASE_DRAINING : said.phase;
-    membership_swim_step(c, &(struct swim_event){ .kind = SWIM_INFO, .info = &said }, now);
-}
-
 /* -- the end of each call ---------------------------------------------------------------------- */
-
-static void
-isolation_step(struct membership *c)
-{
-    bool isolated = swim_is_isolated(c->swim);
-    struct membership_event *n =
-        isolated != c->isolated ? membership_note_add(c, MEMBERSHIP_ISOLATED) : NULL;
-
-    c->out.members_moved |= isolated != c->isolated;
-    c->isolated = isolated;
-    if (n) {
-        n->on = isolated;
-        n->info = c->self;
-    }
-}
 
 static void
 count_members(struct membership *c)
@@ -203,7 +57,7 @@ ring_steps_run(struct membership *c, usec_t now)
         membership_view_on_barrier(c, end, now);
     }
     membership_unreachable_step(c, now);
-    isolation_step(c);
+    membership_members_step(c);
     membership_clock_step(c, now);
     if (c->out.members_moved && !c->is_routine) {
         count_members(c);
@@ -219,7 +73,7 @@ ring_steps_run(struct membership *c, usec_t now)
     }
     membership_config_step(c, now);
     membership_rights_step(c, now);
-    membership_quorum_announce(c, now);
+    membership_config_announce_quorum(c, now);
     membership_view_step(c, now);
 }
 
@@ -229,7 +83,9 @@ steps_run(struct membership *c, usec_t now)
     for (unsigned rounds = 1;; rounds++) {
         uint64_t digest;
 
+        membership_packet_follow_members(c, now);
         ring_steps_run(c, now);
+        membership_packet_follow_members(c, now);
         digest = c->digest;
         membership_votes_step(c, now);
         if (c->digest == digest) {
@@ -245,8 +101,9 @@ steps_run(struct membership *c, usec_t now)
     membership_quorum_step(c, now);
     if (c->out.tell_ready) {
         c->out.tell_ready = false;
-        membership_ring_announce(c, now); /* other nodes may be waiting for it */
+        membership_announce_ring(c, now); /* other nodes may be waiting for it */
     }
+    membership_packet_follow_members(c, now);
     membership_barrier_answer(c);
     membership_barrier_ask(c, membership_anti_entropy_was_away(c), now);
 }
@@ -275,7 +132,7 @@ output_fill(struct membership *c, struct membership_out *out)
         .keys = c->out.keys_new ? gossip_crypto_keyring(c->crypto) : NULL,
         .votes = slice_of(c->out.votes.ptr, c->out.votes.len),
         .votes_number = c->disk.given,
-        .wake_at = c->out.wake_at < c->swim_wake ? c->out.wake_at : c->swim_wake,
+        .wake_at = c->out.wake_at < c->members.wake_at ? c->out.wake_at : c->members.wake_at,
     };
     c->out.view_given = true;
     c->out.keys_new = false;
@@ -351,7 +208,7 @@ membership_on_state(struct membership *c, bool calls, bool secret, const struct 
 {
     struct membership_source source = { .way = secret ? MEMBERSHIP_SECRET : MEMBERSHIP_STATE,
                                         .is_reply = calls, .addr = from };
-    enum membership_packet result;
+    enum membership_packet_result result;
 
     assert(from);
     membership_begin(c);
@@ -363,7 +220,9 @@ membership_on_state(struct membership *c, bool calls, bool secret, const struct 
     }
     membership_anti_entropy_on_packet(c, now);
     result = membership_packet_take(c, source, bytes, now);
-    c->exchange.is_refused = result == MEMBERSHIP_PACKET_STRANGER;
+    if (result == MEMBERSHIP_PACKET_STRANGER) {
+        membership_sync_refuse(c);
+    }
     if (calls && result != MEMBERSHIP_PACKET_REJECTED) {
         membership_sync_answered(c, from);
     }
@@ -451,12 +310,6 @@ membership_locked_out(struct membership *c, usec_t now, struct membership_out *o
     membership_restore_shut(c, now);
     membership_swim_step(c, &(struct swim_event){ .kind = SWIM_TICK }, now);
     membership_finish(c, now, out);
-}
-
-bool
-membership_is_locked_out(const struct membership *c)
-{
-    return c->self.phase == PHASE_JOINING && c->restore.locked_until != 0;
 }
 
 void

@@ -5,11 +5,7 @@
  * Otherwise it compares: it marks its replicas unverified (ownership.h), reads the primaries'
  * versions (resync.h) and offers records that they lack (handoff.h). It serves its own keys
  * meanwhile. If these may be incomplete, all other nodes compare too.
- *
- * Only this file and membership_coverage.c see what the node may have missed. The other files
- * report events, and ask questions.
  */
-#include "membership/membership_anti_entropy_impl.h"
 #include "membership/membership_impl.h"
 #include "settings/write_level.h"
 #include <assert.h>
@@ -20,52 +16,23 @@
 
 /* -- start and contact ------------------------------------------------------------------------- */
 
-bool
-membership_anti_entropy_init(struct membership *c)
+void
+membership_anti_entropy_on_records(struct membership *c, usec_t sure_until)
 {
-    c->anti_entropy = calloc(1, sizeof *c->anti_entropy);
-    return c->anti_entropy != NULL;
+    assert(c->self.phase == PHASE_JOINING);
+    c->anti_entropy.sure_until = sure_until;
 }
 
 void
 membership_anti_entropy_on_start(struct membership *c, usec_t now)
 {
-    c->anti_entropy->heard = now;
-    membership_anti_entropy_on_records(c, 0, now, now);
-}
-
-void
-membership_anti_entropy_on_records(struct membership *c, usec_t sure_until, usec_t whole_at,
-                                   usec_t covered_at)
-{
-    struct membership_anti_entropy *s = c->anti_entropy;
-
-    assert(c->self.phase == PHASE_JOINING);
-    s->sure_until = sure_until;
-    s->degraded.clear_at = whole_at;
-    s->uncovered.clear_at = covered_at;
-    s->clustered_at = 0; /* the next step finds it from the saved ring */
-}
-
-bool
-membership_anti_entropy_message(const struct membership *c, struct gossip_message *ret)
-{
-    const struct membership_anti_entropy *s = c->anti_entropy;
-
-    *ret = (struct gossip_message){
-        .kind = GOSSIP_DIGEST,
-        .digest = (uint64_t)membership_clock_past(c, s->degraded.clear_at),
-        .ring_digest = s->uncovered.is_open
-                           ? (uint64_t)membership_clock_past(c, s->uncovered.clear_at)
-                           : INT64_MAX,
-    };
-    return s->degraded.is_open;
+    c->anti_entropy.heard = now;
 }
 
 void
 membership_anti_entropy_on_packet(struct membership *c, usec_t now)
 {
-    struct membership_anti_entropy *s = c->anti_entropy;
+    struct membership_anti_entropy *s = &c->anti_entropy;
 
     if (now - s->heard > membership_scale(c, SILENCE)) {
         s->silence = s->heard;
@@ -78,7 +45,7 @@ membership_anti_entropy_on_packet(struct membership *c, usec_t now)
 void
 membership_anti_entropy_on_contact_lost(struct membership *c, usec_t now)
 {
-    struct membership_anti_entropy *s = c->anti_entropy;
+    struct membership_anti_entropy *s = &c->anti_entropy;
     bool was_cut_off = now - s->silence_end < membership_scale(c, NOTICED);
     usec_t until = (was_cut_off ? s->silence : now) - membership_scale(c, VIEW_SURE_MARGIN);
 
@@ -90,7 +57,7 @@ membership_anti_entropy_on_contact_lost(struct membership *c, usec_t now)
 static void
 invariants_check(const struct membership *c)
 {
-    const struct membership_anti_entropy *s = c->anti_entropy;
+    const struct membership_anti_entropy *s = &c->anti_entropy;
 
     /* A comparison withdraws the results of the last resync until it ends. */
     assert(!s->misses_some || (!s->copied && !s->caught_up && c->self.ready == 0));
@@ -110,9 +77,9 @@ round_restart(struct membership *c)
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
         has_parts &= n->state >= MEMBER_DEAD || member_can(&n->info, CAN_PRIORITY);
     }
-    c->anti_entropy->part = has_parts ? VIEW_PART_PRIORITY : VIEW_PART_WHOLE;
-    c->anti_entropy->has_skipped &= c->anti_entropy->copied; /* then it offers nothing again */
-    c->anti_entropy->copy_round++;
+    c->anti_entropy.part = has_parts ? VIEW_PART_PRIORITY : VIEW_PART_WHOLE;
+    c->anti_entropy.has_skipped &= c->anti_entropy.copied; /* then it offers nothing again */
+    c->anti_entropy.copy_round++;
 }
 
 static const struct {
@@ -133,7 +100,7 @@ membership_anti_entropy_reason_text(enum membership_reason reason)
 void
 membership_anti_entropy_request(struct membership *c, enum membership_reason reason, usec_t now)
 {
-    struct membership_anti_entropy *s = c->anti_entropy;
+    struct membership_anti_entropy *s = &c->anti_entropy;
     struct membership_event *n;
 
     if (reasons[reason].nodes == NODES_OTHERS) {
@@ -163,7 +130,7 @@ void
 membership_anti_entropy_on_resync(struct membership *c, usec_t now)
 {
     assert(c->self.phase == PHASE_SYNCING);
-    c->anti_entropy->misses_some = false;
+    c->anti_entropy.misses_some = false;
     membership_anti_entropy_request(c, REASON_RESYNC, now);
 }
 
@@ -171,7 +138,7 @@ void
 membership_anti_entropy_on_levels(struct membership *c)
 {
     if (c->self.phase != PHASE_JOINING && c->self.weight > 0) {
-        c->anti_entropy->fills = true;
+        c->anti_entropy.fills = true;
         round_restart(c);
     }
 }
@@ -179,31 +146,31 @@ membership_anti_entropy_on_levels(struct membership *c)
 void
 membership_anti_entropy_on_catch_up(struct membership *c)
 {
-    c->anti_entropy->caught_up = c->anti_entropy->copied;
+    c->anti_entropy.caught_up = c->anti_entropy.copied;
 }
 
 bool
 membership_anti_entropy_stays_current(struct membership *c)
 {
-    bool is_current = membership_anti_entropy_is_verified(c) && !c->anti_entropy->fills &&
+    bool is_current = membership_anti_entropy_is_verified(c) && !c->anti_entropy.fills &&
                       c->self.ready == c->view->next_ring_id &&
                       c->work.device == CLUSTER_DEVICE_OK &&
                       membership_self_entry(c)->state == RING_SYNCING;
 
-    c->anti_entropy->copied |= is_current;
+    c->anti_entropy.copied |= is_current;
     return is_current;
 }
 
 void
 membership_anti_entropy_on_demoted(struct membership *c)
 {
-    c->anti_entropy->caught_up = false; /* only the barrier of an entry without the mark counts */
+    c->anti_entropy.caught_up = false; /* only the barrier of an entry without the mark counts */
 }
 
 static void
 round_end(struct membership *c, usec_t now)
 {
-    struct membership_anti_entropy *s = c->anti_entropy;
+    struct membership_anti_entropy *s = &c->anti_entropy;
 
     c->out.view_stale = s->has_judged = true;
     if (s->part == VIEW_PART_PRIORITY) {
@@ -214,14 +181,14 @@ round_end(struct membership *c, usec_t now)
     s->copied = true;
     s->misses_some = s->fills = false;
     c->self.ready = c->view->next_ring_id;
-    membership_ring_announce(c, now);
+    membership_announce_ring(c, now);
 }
 
 void
 membership_anti_entropy_on_progress(struct membership *c, const struct membership_progress *work,
                                     usec_t now)
 {
-    struct membership_anti_entropy *s = c->anti_entropy;
+    struct membership_anti_entropy *s = &c->anti_entropy;
 
     if (work->copied == c->view->copies && c->view->copies == s->copy_round &&
         c->view->copies != 0 && (!s->copied || s->fills) && work->seen >= c->view->ring_number) {
@@ -241,56 +208,67 @@ membership_anti_entropy_on_progress(struct membership *c, const struct membershi
     invariants_check(c);
 }
 
+void
+membership_anti_entropy_step(struct membership *c, bool is_degraded)
+{
+    struct membership_anti_entropy *s = &c->anti_entropy;
+
+    s->merges &= is_degraded;
+    if (c->self.phase < PHASE_UP) {
+        s->was_away = true;
+    } else if (s->was_away && view_is_serving(c->view) && !view_has_past(c->view) &&
+               !s->unverified) {
+        s->was_away = false;
+        c->out.view_stale = s->has_judged = true;
+    }
+    if (s->had_gap && membership_anti_entropy_is_verified(c)) {
+        s->had_gap = false;
+        c->out.view_stale = true;
+    }
+}
+
 /* -- questions --------------------------------------------------------------------------------- */
 
 bool
 membership_anti_entropy_has_copied(const struct membership *c)
 {
-    return c->anti_entropy->copied;
+    return c->anti_entropy.copied;
 }
 
 bool
 membership_anti_entropy_has_caught_up(const struct membership *c)
 {
-    return c->anti_entropy->caught_up;
+    return c->anti_entropy.caught_up;
 }
 
 bool
 membership_anti_entropy_is_comparing(const struct membership *c)
 {
-    return c->anti_entropy->misses_some;
+    return c->anti_entropy.misses_some;
 }
 
 bool
 membership_anti_entropy_was_away(const struct membership *c)
 {
-    return c->anti_entropy->was_away;
+    return c->anti_entropy.was_away;
 }
 
 bool
 membership_anti_entropy_has_judged(const struct membership *c)
 {
-    return c->anti_entropy->has_judged;
-}
-
-bool
-membership_anti_entropy_may_serve_first(const struct membership *c)
-{
-    bool is_marked = !c->anti_entropy->ring_missed && !view_has_past(c->view);
-
-    return !membership_first_run_has_to_judge(c) || (c->self.phase != PHASE_JOINING && is_marked);
+    return c->anti_entropy.has_judged;
 }
 
 bool
 membership_anti_entropy_has_unverified(const struct membership *c)
 {
-    return c->anti_entropy->unverified;
+    return c->anti_entropy.unverified;
 }
 
 bool
 membership_anti_entropy_is_verified(const struct membership *c)
 {
-    const struct membership_anti_entropy *s = c->anti_entropy;
+    const struct membership_anti_entropy *s = &c->anti_entropy;
 
     return !s->misses_some && !s->ring_missed && !view_has_past(c->view) && !s->unverified;
 }
@@ -298,7 +276,7 @@ membership_anti_entropy_is_verified(const struct membership *c)
 bool
 membership_anti_entropy_may_lack_writes(const struct membership *c)
 {
-    const struct membership_anti_entropy *s = c->anti_entropy;
+    const struct membership_anti_entropy *s = &c->anti_entropy;
     /* A record may stay unverified after its primary has it, while another replica resyncs. */
     bool has_offered = (s->copied || s->part == VIEW_PART_REST) && !s->has_skipped;
 
@@ -309,7 +287,7 @@ membership_anti_entropy_may_lack_writes(const struct membership *c)
 bool
 membership_anti_entropy_is_swept(const struct membership *c, uint64_t swept)
 {
-    return swept == c->view->held_number && view_has_past(c->view) && !c->anti_entropy->ring_missed;
+    return swept == c->view->held_number && view_has_past(c->view) && !c->anti_entropy.ring_missed;
 }
 
 /* -- ring entries and views -------------------------------------------------------------------- */
@@ -334,7 +312,7 @@ void
 membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *was,
                                  const struct ring_entry *is, usec_t now)
 {
-    struct membership_anti_entropy *s = c->anti_entropy;
+    struct membership_anti_entropy *s = &c->anti_entropy;
     /* A node that knows of no primary serves with the lowest stamp. Voters would refuse that. In a
      * merge, gossip can also replay a resync that the node has made within the other cluster. */
     bool is_unaware = c->ring.uses_facts && !cluster_entry_is_serving(was) &&
@@ -349,11 +327,6 @@ membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *
                    is->stamp - was->stamp <= 3 * MEMBERSHIP_VERDICT_STEP) &&
                   replicas_may_differ(c);
 
-    /* A member that is away may have flushed since; that must not count as the new node's. */
-    if (was->kind == 0 && is->kind == RING_ENTRY_MEMBER && is->node != c->self.id &&
-        c->self.phase >= PHASE_UP) {
-        s->grown_at = s->informed ? now : s->informed_until;
-    }
     if (is->node != c->self.id && (uncopied || failed)) {
         bool merges = uncopied && was->kind != RING_ENTRY_MEMBER;
         enum membership_reason reason = merges     ? REASON_MERGE
@@ -365,25 +338,8 @@ membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *
     }
 }
 
-/* Returns known_as of the node so far. After a restart, the saved ring has it. */
-static uint64_t
-node_known_as(const struct membership *c, node_id id)
-{
-    const struct ring_entry *saved = ring_entries_find(c->saved.rings.used, id);
-    uint16_t at = view_find(c->view, id);
-
-    if (c->self.phase == PHASE_JOINING || (at == VIEW_NO_NODE && c->anti_entropy->was_away)) {
-        return cluster_entry_is_serving(saved) && !c->saved.owes_repair
-                   ? saved->run + (uint64_t)saved->stamp
-                   : 0;
-    }
-    return at != VIEW_NO_NODE ? c->view->node[at].known_as : 0;
-}
-
-/* True if both n and this node were resyncing while some keys had no serving owner, and n serves
- * now. Either may have the older value of such a key, and neither was a primary for the other. */
-static bool
-node_returns_beside(const struct view *before, const struct view_node *n)
+bool
+membership_anti_entropy_returns_beside(const struct view *before, const struct view_node *n)
 {
     uint16_t at = view_find(before, n->info.id);
 
@@ -392,63 +348,12 @@ node_returns_beside(const struct view *before, const struct view_node *n)
            before->node[at].place == RING_SYNCING && before->node[before->self].in_ring;
 }
 
-/* True if this node serves, but has not repaired n in its resync. */
-static bool
-repair_is_owed(const struct membership *c, const struct view_node *n)
-{
-    uint16_t at = view_find(c->view, n->info.id);
-
-    if (!view_is_serving(c->view)) {
-        return node_returns_beside(c->view, n);
-    }
-    return c->anti_entropy->misses_some && at != VIEW_NO_NODE && c->view->node[at].is_behind;
-}
-
-/* Returns has_stayed of the node so far. */
-static bool
-node_has_stayed(const struct membership *c, const struct view *v, const struct view_node *n)
-{
-    uint16_t at = view_find(c->view, n->info.id);
-
-    return at != VIEW_NO_NODE && c->view->node[at].has_stayed &&
-           c->view->node[at].info.nonce == n->info.nonce &&
-           (v->ring_id == c->view->ring_id || !view_is_serving(v));
-}
-
-/* Marks the nodes that were out while this one served, or have changed since it was last in sync
- * with them, and sums up what they may lack. */
-static void
-lag_mark(const struct membership *c, struct view *v)
-{
-    const struct membership_lapse *uncovered = &c->anti_entropy->uncovered;
-    bool serves = view_is_serving(v);
-    bool gets_in_sync = !uncovered->is_open && c->view->degraded_at != 0;
-
-    for (struct view_node *n = v->node; n < v->node + v->count; n++) {
-        uint64_t is = n->info.nonce + (uint64_t)n->entry_stamp;
-        enum view_lag lag;
-
-        n->known_as = serves && !n->serving    ? 0
-                      : serves && gets_in_sync ? is
-                                               : node_known_as(c, n->info.id);
-        n->has_stayed = (serves && n->serving && gets_in_sync) || node_has_stayed(c, v, n);
-        n->is_behind = n->known_as != is && (!serves || repair_is_owed(c, n));
-        /* A node that has been dead since before this one left has handed nothing over. */
-        if (n->is_behind && n->info.id != c->self.id && n->info.weight > 0 &&
-            (n->state < MEMBER_DEAD || n->since > uncovered->clear_at)) {
-            lag = n->has_stayed ? VIEW_LAG_NOTED : VIEW_LAG_ANY;
-            v->lag = lag > v->lag ? lag : v->lag;
-            v->lags_since_split |= n->known_as == 0 && !n->has_stayed;
-        }
-    }
-}
-
 /* Returns true if a node serves again that may be the only one with keys which this node owns. This
  * node got them in a ring change while no owner served, so it had no primary to copy them from. */
 static bool
 orphans_track(struct membership *c, const struct view *v)
 {
-    struct membership_anti_entropy *s = c->anti_entropy;
+    struct membership_anti_entropy *s = &c->anti_entropy;
     const struct view *before = c->view;
     bool is_back = false, is_away = false;
 
@@ -477,9 +382,9 @@ resync_falls_short(const struct membership *c, const struct view *v)
 
 /* Requests a comparison if the view requires one. Returns true if a primary has gone. */
 static bool
-view_request(struct membership *c, struct view *v, usec_t now)
+view_request(struct membership *c, const struct view *v, usec_t now, bool *ret_uncopied)
 {
-    const struct membership_anti_entropy *s = c->anti_entropy;
+    const struct membership_anti_entropy *s = &c->anti_entropy;
     const struct view *before = c->view;
     enum view_under_replicated uncopied = VIEW_UNCOPIED_NONE;
     bool skipped_is_back = orphans_track(c, v);
@@ -499,7 +404,7 @@ view_request(struct membership *c, struct view *v, usec_t now)
         primary_went |= !serving && before->node[i].serving;
         failed |= at != VIEW_NO_NODE && stop_has_failed(&before->node[i], &v->node[at]);
         /* A resync that is still running includes the new primary by itself. */
-        is_unread |= serving && node_returns_beside(before, &v->node[at]) &&
+        is_unread |= serving && membership_anti_entropy_returns_beside(before, &v->node[at]) &&
                      (s->copied || view_is_serving(v));
         /* This node has copied its future keys while some had no primary to read them from. */
         is_unread |= serving && before->node[i].place == RING_SYNCING && before->orphans &&
@@ -511,9 +416,7 @@ view_request(struct membership *c, struct view *v, usec_t now)
 
         uncopied = view_under_replicated(v, before, copied);
     }
-    if (uncopied == VIEW_UNCOPIED_PRIMARY) {
-        membership_quorum_on_uncopied(c, v);
-    }
+    *ret_uncopied = uncopied == VIEW_UNCOPIED_PRIMARY;
     /* The reasons that make all nodes compare come first. */
     if (skipped_is_back) {
         membership_anti_entropy_request(c, REASON_SKIPPED_IS_BACK, now);
@@ -531,27 +434,27 @@ view_request(struct membership *c, struct view *v, usec_t now)
     return primary_went;
 }
 
-void
+bool
 membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now)
 {
-    struct membership_anti_entropy *s = c->anti_entropy;
-    bool primary_went = view_request(c, v, now);
+    struct membership_anti_entropy *s = &c->anti_entropy;
+    bool is_uncopied;
 
-    lag_mark(c, v);
-    if (primary_went) {
+    if (view_request(c, v, now, &is_uncopied)) {
         round_restart(c); /* its keys may have moved to a node that was read already */
     }
     if (s->ring_missed) {
         view_lose_past(v);
     }
     s->ring_missed = false;
+    return is_uncopied;
 }
 
 /* A node with nothing to resync is ready for the next ring. */
 static void
 resync_instruct(struct membership *c, struct view *v)
 {
-    struct membership_anti_entropy *s = c->anti_entropy;
+    struct membership_anti_entropy *s = &c->anti_entropy;
 
     if (c->self.phase != PHASE_SYNCING && !s->misses_some &&
         !(view_is_serving(v) && (view_gains(v) || view_inherits(v)))) {
@@ -578,21 +481,12 @@ resync_instruct(struct membership *c, struct view *v)
 void
 membership_anti_entropy_instruct(struct membership *c, struct view *v)
 {
-    const struct membership_anti_entropy *s = c->anti_entropy;
-    usec_t whole_at = s->degraded.clear_at;
+    const struct membership_anti_entropy *s = &c->anti_entropy;
 
-    v->degraded_at = s->uncovered.is_open ? s->uncovered.clear_at : 0;
-    v->in_sync_at = s->in_sync_at;
-    v->split_at = !s->degraded.is_open         ? 0
-                  : s->clustered_at > whole_at ? s->clustered_at
-                                               : whole_at;
-    v->unflushed_at = s->merges ? s->clustered_at : v->split_at;
-    v->grown_at = s->grown_at;
     v->saved = c->saved.view;
     v->has_handed_over = v->saved && c->saved.has_handed_over && !s->has_judged;
     v->was_away = s->was_away;
     v->has_missed = s->was_away || s->had_gap;
-    v->keeps_deletions = s->keeps_deletions;
     v->compare_round = s->compare_round;
     v->sure_until = s->sure_until;
     resync_instruct(c, v);

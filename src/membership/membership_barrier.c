@@ -85,7 +85,7 @@ request_send(struct membership *c, const struct swim_member *m, bool asks)
 
     if (membership_is_voted(c)) {
         news = consensus_news(c->consensus);
-        count += membership_votes_messages(&news, message + 1);
+        count += membership_rings_messages(&news, message + 1);
     } else if (cause) {
         message[count++] = (struct gossip_message){ .kind = GOSSIP_RING, .op = *cause };
     }

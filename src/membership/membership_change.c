@@ -77,6 +77,6 @@ membership_change_on_entry(struct membership *c, bool settled, usec_t now)
     membership_barrier_lead(c, settled && (change == CHANGE_GIVE_UP || change == CHANGE_TAKE_OVER),
                             now);
     if (change != CHANGE_REMOVE) {
-        membership_ring_announce(c, now);
+        membership_announce_ring(c, now);
     }
 }

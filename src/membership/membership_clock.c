@@ -18,18 +18,6 @@
 #define REPAIR_EVERY  (10 * USEC_PER_SEC) /* nodes of older versions do not send their time */
 #define WARN_EVERY    (60 * USEC_PER_SEC)
 
-usec_t
-membership_clock_wall(const struct membership *c, usec_t now)
-{
-    return c->node ? store_wall(c->node->store, now) : now;
-}
-
-usec_t
-membership_clock_past(const struct membership *c, usec_t time)
-{
-    return c->node ? store_time_of(store_version_at(c->node->store, time)) : time;
-}
-
 static struct membership_skew *
 skew_find(struct membership *c, node_id id)
 {
@@ -41,24 +29,11 @@ skew_find(struct membership *c, node_id id)
     return NULL;
 }
 
-struct gossip_message
-membership_clock_message(const struct membership *c, usec_t now)
-{
-    usec_t time = node_time(c->node, now);
-
-    return (struct gossip_message){
-        .kind = GOSSIP_CLOCK,
-        .stamp = membership_clock_wall(c, time),
-        .digest = store_lead(c->node->store, time),
-        .refused = atomic_load(&c->node->skew.refused_at) != 0,
-    };
-}
-
 /* Sends a member the time, and whether this node has found a skew between the two. */
 static void
 clock_send(struct membership *c, const struct member_info *to, usec_t now)
 {
-    struct gossip_message m = membership_clock_message(c, now);
+    struct gossip_message m = membership_send_clock(c, now);
 
     m.id = skew_find(c, to->id) ? to->id : 0;
     membership_send(c, &to->addr, &m, 1);

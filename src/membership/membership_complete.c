@@ -22,6 +22,12 @@ membership_complete_restore(struct membership *c, usec_t until)
     s->until = s->view ? until : 0;
 }
 
+void
+membership_complete_restore_foreign(struct membership *c)
+{
+    c->complete.came_from = UINT64_MAX;
+}
+
 static void
 complete_forget(struct membership *c, uint64_t came_from)
 {
@@ -33,7 +39,7 @@ void
 membership_data_is_damaged(struct membership *c)
 {
     complete_forget(c, c->complete.came_from);
-    c->stand_in.last_ring = 0;
+    membership_stand_in_restore(c, 0);
     if (c->node) {
         c->node->delivered_until = 0;
     }

@@ -42,6 +42,12 @@ membership_config_init(struct membership *c)
     c->config.in_force = c->config.asked;
 }
 
+void
+membership_config_restore(struct membership *c, const struct cluster_config *config)
+{
+    c->config.in_force = *config;
+}
+
 struct ring_entry
 membership_config_first(const struct membership *c)
 {
@@ -283,9 +289,24 @@ membership_config_step(struct membership *c, usec_t now)
         membership_majority_decides(c, now) && c->ring.draft == 0;
 
     if (is_ready != membership_group_is_caught_up(c, &c->self)) {
-        (is_ready ? membership_group_announce : membership_ring_announce)(c, now);
+        (is_ready ? membership_announce_caught_up : membership_announce_ring)(c, now);
     }
     if (calls_off || (is_ready && all_are_ready(c))) {
         step_request(c, now);
+    }
+}
+
+void
+membership_config_announce_quorum(struct membership *c, usec_t now)
+{
+    bool is_due = c->config.agreement.state >= AGREEMENT_FEW_NODES ||
+                  (c->node && c->work.seen < c->view->number); /* the settings follow the view */
+    bool is_needed = write_level_uses_quorum(c->settings) || (is_due && c->config.needs_leases);
+
+    if (is_needed != ((c->self.features & CLUSTER_QUORUM) != 0)) {
+        c->self.features ^= CLUSTER_QUORUM;
+        membership_announce(c, now);
+        c->out.view_stale = true;
+        c->out.view_next = now;
     }
 }

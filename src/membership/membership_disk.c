@@ -74,6 +74,23 @@ membership_disk_discard(struct membership *c, usec_t now)
     }
 }
 
+/* Returns false if out of memory. */
+static bool
+votes_write(struct membership *c, struct buf *out)
+{
+    const struct consensus_status *s = consensus_status(c->consensus);
+    struct vote_message votes = consensus_votes(c->consensus);
+    struct gossip_message message[MEMBERSHIP_VOTE_MAX];
+    size_t count = votes.ring.generation != 0 ? membership_rings_messages(&votes, message) : 0;
+    bool ok = membership_send_header(c, s->voter_run, out) &&
+              (count == 0 || membership_rings_append(s->entries, GOSSIP_RING, out));
+
+    for (size_t i = 0; i < count; i++) {
+        ok = ok && gossip_codec_append(&message[i], out);
+    }
+    return ok;
+}
+
 void
 membership_disk_step(struct membership *c, usec_t now)
 {
@@ -87,7 +104,7 @@ membership_disk_step(struct membership *c, usec_t now)
     if (c->disk.given == s->save) {
         return;
     }
-    if (membership_sync_write_votes(c, &c->out.votes)) {
+    if (votes_write(c, &c->out.votes)) {
         c->disk.given = s->save;
     } else {
         c->out.votes.len = 0;

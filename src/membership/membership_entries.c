@@ -94,6 +94,7 @@ entry_changed(struct membership *c, const struct ring_entry *before, const struc
     }
     membership_ring_on_change(c, now);
     membership_barrier_on_change(c);
+    membership_coverage_on_entry(c, before, op, now);
     membership_anti_entropy_on_entry(c, before, op, now);
     /* With replicas = 1, only a leaving node hands its keys over. */
     if (membership_may_serve(c) &&

@@ -101,8 +101,7 @@ membership_facts_heard(struct membership *c, const struct membership_rings *hear
     }
     if (c->ring.uses_facts && is_whole && !are_facts &&
         ring_ends_facts(r, &c->ring.replaced, c->ops) && !facts_are_needed(c)) {
-        consensus_learn(c->consensus, r, heard->vote.number != 0 ? heard->voted : heard->used,
-                        now);
+        consensus_learn(c->consensus, r, membership_rings_agreed(heard), now);
         if (ring_plan_order(own, r) == 0) {
             facts_use(c, false);
         }
@@ -138,7 +137,7 @@ tell_step(struct membership *c, usec_t now)
         return;
     }
     c->facts.tell_next = now + membership_timeout(c, TELL_EVERY, 50);
-    membership_ring_announce(c, now);
+    membership_announce_ring(c, now);
 }
 
 /* True if all live members have announced this node's entries. */

@@ -10,14 +10,6 @@
 #define RESYNC_EVERY   (3 * USEC_PER_SEC) /* between checks for missed broadcasts */
 #define TAKEOVER_WAIT  (USEC_PER_SEC / 2) /* of a failover, for a node that has the only copies */
 
-void
-membership_ring_announce(struct membership *c, usec_t now)
-{
-    c->self.ring_ops = ring_entries_count(c->ops);
-    c->self.ring_digest = c->digest;
-    membership_announce(c, now);
-}
-
 /* -- failover ---------------------------------------------------------------------------------- */
 
 /* A skipped node that was restarted has to resync. This needs no majority, since the process of

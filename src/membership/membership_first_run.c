@@ -22,6 +22,23 @@ membership_first_run_has_to_judge(const struct membership *c)
     return r->view && (r->has_handed_over || is_behind) && !membership_anti_entropy_has_judged(c);
 }
 
+bool
+membership_first_run_may_serve(const struct membership *c)
+{
+    bool is_marked = !c->anti_entropy.ring_missed && !view_has_past(c->view);
+
+    return !membership_first_run_has_to_judge(c) || (c->self.phase != PHASE_JOINING && is_marked);
+}
+
+bool
+membership_first_run_lacks_files(const struct membership *c)
+{
+    return c->settings->disk.data_dir[0] != '\0' && c->self.weight > 0 &&
+           c->life.served != SERVED_HERE && write_level_may_exceed_one(c->settings) &&
+           membership_is_voted(c) && c->ring.agreed.cluster != c->saved.rings.vote.ring.cluster &&
+           !membership_others_serve(c);
+}
+
 void
 membership_log_is_damaged(struct membership *c, usec_t now)
 {
@@ -54,7 +71,7 @@ membership_first_run_instruct(struct membership *c, struct view *v)
 
     v->lacks_later_writes =
         membership_first_run_has_to_judge(c) && later_writes_are_lost(v, c->saved.view);
-    if (c->self.phase != PHASE_JOINING && membership_restore_lacks_files(c)) {
+    if (c->self.phase != PHASE_JOINING && membership_first_run_lacks_files(c)) {
         c->self.first_run = c->self.nonce + 1;
     } else if (was > c->self.nonce) {
         c->self.first_run = c->self.nonce;

@@ -34,14 +34,6 @@ membership_group_is_caught_up(const struct membership *c, const struct member_in
     return (m->ring_ops & CLUSTER_CAUGHT_UP) != 0 && m->ring_digest == c->digest;
 }
 
-void
-membership_group_announce(struct membership *c, usec_t now)
-{
-    c->self.ring_ops = ring_entries_count(c->ops) | CLUSTER_CAUGHT_UP;
-    c->self.ring_digest = c->digest;
-    membership_announce(c, now);
-}
-
 static bool
 group_is_caught_up(const struct membership *c)
 {
@@ -68,7 +60,7 @@ membership_group_take_over(struct membership *c, usec_t now)
         return false;
     }
     if (!membership_group_is_caught_up(c, &c->self)) {
-        membership_group_announce(c, now);
+        membership_announce_caught_up(c, now);
         membership_change_begin(c, CHANGE_TAKE_OVER, RING_UP, false, now);
     }
     if (!group_is_caught_up(c)) {

@@ -79,10 +79,10 @@ membership_identity_set_seeds(struct membership *c, const struct addr *addr, siz
     uint64_t sum = 0, before = c->self.features;
     uint32_t seeds = settings_has_join(c->settings) ? CLUSTER_SEEDS_UNKNOWN : CLUSTER_SEEDS_NONE;
 
-    c->is_own_seed = false;
+    c->identity.is_own_seed = false;
     for (size_t i = 0; i < count; i++) {
         sum += hash_bytes(&addr[i], sizeof addr[i]);
-        c->is_own_seed |= membership_addr_is(&addr[i], &c->self.addr);
+        c->identity.is_own_seed |= membership_addr_is(&addr[i], &c->self.addr);
     }
     if (count > 0) {
         seeds = CLUSTER_SEEDS_DIGEST + (uint32_t)(sum % (UINT32_MAX - CLUSTER_SEEDS_DIGEST));
@@ -94,13 +94,13 @@ membership_identity_set_seeds(struct membership *c, const struct addr *addr, siz
 void
 membership_seed_is_self(struct membership *c)
 {
-    c->is_own_seed = true;
+    c->identity.is_own_seed = true;
 }
 
 bool
 membership_is_provisional(const struct membership *c)
 {
-    return settings_has_join(c->settings) && !c->is_own_seed &&
+    return settings_has_join(c->settings) && !c->identity.is_own_seed &&
            consensus_status(c->consensus)->ring.rank == 1;
 }
 
@@ -219,13 +219,14 @@ struct sender {
 };
 
 static struct sender
-sender_read(const struct membership *c, const struct gossip_codec_header *h)
+sender_read(const struct membership *c, const struct membership_caller *caller)
 {
-    const struct gossip_message *m = c->message.items;
-    const struct member_info *info = c->info.items;
+    const struct gossip_codec_header *h = caller->header;
+    const struct gossip_message *m = caller->message.items;
+    const struct member_info *info = caller->info.items;
     struct sender s = { .shares_run = membership_knows(c, h->from, h->nonce) };
 
-    for (size_t i = 0; i < c->message.count; i++) {
+    for (size_t i = 0; i < caller->message.count; i++) {
         if (m[i].kind == GOSSIP_ORIGIN) {
             s.origin = m[i];
         } else if (m[i].kind == GOSSIP_VOTE) {
@@ -233,7 +234,7 @@ sender_read(const struct membership *c, const struct gossip_codec_header *h)
             s.rank = m[i].vote->ring.rank;
         }
     }
-    for (size_t i = 0; i < c->info.count; i++) {
+    for (size_t i = 0; i < caller->info.count; i++) {
         s.has_members = true;
         s.seeds = info[i].id == h->from ? cluster_member_seeds(&info[i]) : s.seeds;
         s.shares_run = s.shares_run || membership_knows(c, info[i].id, info[i].nonce);
@@ -255,7 +256,7 @@ self_may_be_first(const struct membership *c, const struct sender *s)
     if (own == CLUSTER_SEEDS_NONE) {
         return cluster == 0 || consensus_is_founder(c->consensus, cluster);
     }
-    return c->is_own_seed && (own == s->seeds || s->has_member_at_seed);
+    return c->identity.is_own_seed && (own == s->seeds || s->has_member_at_seed);
 }
 
 static bool
@@ -296,7 +297,7 @@ caller_is_early(const struct membership *c, node_id id, const struct sender *s)
 {
     uint64_t saved = c->saved.rings.vote.ring.cluster;
 
-    return c->restore.until != 0 && ring_entries_count(c->ops) == 0 && saved != 0 && s->rank == 1 &&
+    return ring_entries_count(c->ops) == 0 && saved != 0 && s->rank == 1 &&
            s->cluster != saved && !s->shares_run &&
            (!ring_entries_find(c->saved.rings.used, id) || c->saved.rings.vote.ring.rank == 1);
 }
@@ -305,55 +306,49 @@ static void
 stranger_note(struct membership *c, const struct addr *addr, bool by_installation, usec_t now)
 {
     struct membership_event *n =
-        now >= c->stranger_next ? membership_note_add(c, MEMBERSHIP_STRANGER) : NULL;
+        now >= c->identity.stranger_next ? membership_note_add(c, MEMBERSHIP_STRANGER) : NULL;
 
     metric_add(c->metrics, M_GOSSIP_STRANGERS, 1);
     if (n) {
         n->addr = *addr;
         n->on = by_installation;
-        c->stranger_next = now + MEMBERSHIP_NOTE_EVERY;
+        c->identity.stranger_next = now + MEMBERSHIP_NOTE_EVERY;
     }
 }
 
-/* A later process has the address, so the member there has ended. Its lease is still awaited:
- * an address can also move between running machines. */
-static void
-member_displace(struct membership *c, const struct addr *addr, uint64_t nonce, usec_t now)
+node_id
+membership_identity_displaced(const struct membership *c, const struct addr *addr, uint64_t nonce)
 {
     struct swim_member m;
 
-    if (member_find_at(c, addr, &m) && m.state < MEMBER_DEAD && m.info->nonce < nonce) {
-        membership_swim_step(c, &(struct swim_event){ .kind = SWIM_CALL_REFUSED, .id = m.info->id },
-                             now);
-    }
+    return member_find_at(c, addr, &m) && m.state < MEMBER_DEAD && m.info->nonce < nonce
+               ? m.info->id
+               : 0;
 }
 
 bool
-membership_identity_admits_state(struct membership *c, const struct gossip_codec_header *h,
-                                 struct membership_source source, usec_t now)
+membership_identity_admits_state(struct membership *c, const struct membership_caller *caller,
+                                 usec_t now)
 {
-    const struct addr *from = source.addr;
-    struct sender s = sender_read(c, h);
+    const struct gossip_codec_header *h = caller->header;
+    struct sender s = sender_read(c, caller);
     uint64_t own = installation_of(c);
-    bool calls = source.is_reply;
+    bool calls = caller->source.is_reply;
     bool is_other = own != 0 && s.origin.digest != 0 && s.origin.digest != own;
     /* A digest brings no invitation; the full state follows it. A node without a ring may still
      * find this cluster through its own seeds. */
-    bool is_final = (calls ? !membership_sync_is_pending(c, from) : s.has_members) &&
+    bool is_final = (calls ? !caller->is_pending : s.has_members) &&
                     h->identity != GOSSIP_CODEC_IDENTITY_NONE &&
                     membership_identity(c) != GOSSIP_CODEC_IDENTITY_NONE;
 
-    if (!is_other && !calls && caller_is_early(c, h->from, &s)) {
+    if (!is_other && !calls && caller->is_awaited && caller_is_early(c, h->from, &s)) {
         return false;
     }
     if (!is_other && (calls ? !s.origin.refused : caller_belongs(c, h, &s))) {
         return true;
     }
     if (is_other || is_final) {
-        stranger_note(c, from, is_other, now);
-    }
-    if (calls) {
-        member_displace(c, from, h->nonce, now);
+        stranger_note(c, caller->source.addr, is_other, now);
     }
     return false;
 }

@@ -27,13 +27,13 @@ void membership_fetch(struct membership *c, node_id id, usec_t now);
 void membership_send(struct membership *c, const struct addr *to,
                      const struct gossip_message *message, size_t count);
 /* The same, encrypted with the key of that id; 0: plaintext. */
-void membership_packet_seal(struct membership *c, const struct swim_send *s, uint64_t key);
+void membership_send_sealed(struct membership *c, const struct swim_send *s, uint64_t key);
 enum membership_way {
     MEMBERSHIP_DATAGRAM,
     MEMBERSHIP_STATE,  /* push/pull in plaintext */
     MEMBERSHIP_SECRET, /* push/pull over an encrypted connection */
 };
-enum membership_packet {
+enum membership_packet_result {
     MEMBERSHIP_PACKET_REJECTED,
     MEMBERSHIP_PACKET_STRANGER, /* of another cluster, or its refusal of this node */
     MEMBERSHIP_PACKET_TAKEN,
@@ -44,10 +44,20 @@ struct membership_source {
     enum membership_way        way;
     bool                       is_reply; /* to a push/pull of this node */
     const struct addr *addr;
+    uint64_t key; /* id of the key that has decrypted a datagram; 0: none */
+};
+/* A parsed state. */
+struct membership_caller {
+    struct membership_source source;
+    const struct gossip_codec_header *header;
+    struct membership_list message, info; /* struct gossip_message; their struct member_info */
+    bool is_pending; /* it was sent only a digest, so the full state may follow */
+    bool is_awaited; /* this node waits for the nodes of its saved ring */
 };
 /* Parses and applies a packet. */
-enum membership_packet membership_packet_take(struct membership *c, struct membership_source source,
-                                              struct slice bytes, usec_t now);
+enum membership_packet_result membership_packet_take(struct membership *c,
+                                                     struct membership_source source,
+                                                     struct slice bytes, usec_t now);
 /* Returns false if out of memory. */
 MUST_CHECK bool membership_rings_init(struct membership_rings *r);
 void membership_rings_fini(struct membership_rings *r);
@@ -57,8 +67,6 @@ bool membership_rings_add(struct membership *c, struct membership_rings *r,
 /* Returns the vote, with the changes that it brings. They are stored in *room. */
 struct vote_message membership_rings_vote(const struct membership_rings *r,
                                           struct ring_changes *room);
-/* Applies the rings of a state, or the saved ones. */
-void membership_rings_learn(struct membership *c, const struct membership_rings *r, usec_t now);
 
 /* -- membership_clock.c ------------------------------------------------------------------------ */
 
@@ -67,7 +75,7 @@ usec_t membership_clock_wall(const struct membership *c, usec_t now);
 /* Returns a time of day that is not after the versions given at a past steady time. */
 usec_t membership_clock_past(const struct membership *c, usec_t time);
 /* Makes a GOSSIP_CLOCK.  c->node must not be NULL. */
-struct gossip_message membership_clock_message(const struct membership *c, usec_t now);
+struct gossip_message membership_send_clock(const struct membership *c, usec_t now);
 void membership_clock_received(struct membership *c, node_id from, const struct gossip_message *m,
                                usec_t now);
 /* Compares clocks again, warns, and resyncs refused records, as due. */
@@ -172,8 +180,8 @@ bool membership_rights_message(const struct membership *c, struct rights_news *r
 
 /* Returns how many other nodes join at the same time; 0 unless this node's entry is JOINING. */
 unsigned membership_others_joining(const struct membership *c);
-/* Announces CLUSTER_CAUGHT_UP for the current ring, until the next membership_ring_announce(). */
-void membership_group_announce(struct membership *c, usec_t now);
+/* Announces CLUSTER_CAUGHT_UP for the current ring, until the next membership_announce_ring(). */
+void membership_announce_caught_up(struct membership *c, usec_t now);
 bool membership_group_is_caught_up(const struct membership *c, const struct member_info *m);
 /* Call while this node is ready to take over. Returns false if it has to request that alone. */
 bool membership_group_take_over(struct membership *c, usec_t now);
@@ -189,25 +197,24 @@ bool membership_identity_set_seeds(struct membership *c, const struct addr *addr
  * Returns false if it says nothing. */
 bool membership_identity_origin(const struct membership *c, const struct addr *invited,
                                 struct gossip_message *ret);
-/* Return false for a stranger, and report it. The messages of a state have to be parsed. */
+/* Return false for a stranger, and report it. */
 bool membership_identity_admits_datagram(struct membership *c, const struct gossip_codec_header *h);
-bool membership_identity_admits_state(struct membership *c, const struct gossip_codec_header *h,
-                                      struct membership_source source, usec_t now);
+bool membership_identity_admits_state(struct membership *c, const struct membership_caller *caller,
+                                      usec_t now);
 
 /* -- membership_keys.c ------------------------------------------------------------------------- */
 
 /* Returns false if out of memory. */
 bool membership_keys_init(struct membership *c, const struct membership_config *config);
 /* Returns the id of the key that encrypts datagrams; 0: plaintext. */
-uint64_t membership_keys_first(const struct membership *c);
+uint64_t membership_send_key(const struct membership *c);
 /* Returns the first message of an encrypted datagram: the version of the key ring. */
-struct gossip_message membership_keys_stamp(const struct membership *c);
+struct gossip_message membership_send_keys_stamp(const struct membership *c);
 /* Appends the key ring, if any, to an encrypted state. Returns false if out of memory. */
 bool membership_keys_state(const struct membership *c, struct buf *out);
 /* Handles GOSSIP_KEYS. Accepts a key ring only by MEMBERSHIP_SECRET. */
-void membership_keys_heard(struct membership *c, enum membership_way way,
-                           const struct gossip_message *m, const struct addr *from,
-                           usec_t now);
+void membership_keys_heard(struct membership *c, struct membership_source from,
+                           const struct gossip_message *m, usec_t now);
 /* See membership_key() and membership_keys(). */
 err_t membership_keys_change(struct membership *c, enum keyring_change what, uint64_t id,
                              const uint8_t fresh[KEYRING_KEY], usec_t now);
@@ -221,8 +228,6 @@ size_t membership_keys_behind(const struct membership *c);
 bool membership_view_init(struct membership *c);
 /* Builds a view if one is due. */
 void membership_view_step(struct membership *c, usec_t now);
-/* True if the member differs from the view in a field that workers use. */
-bool membership_view_cares(const struct membership *c, const struct member_info *m);
 
 /* -- membership_entries.c ---------------------------------------------------------------------- */
 
@@ -256,7 +261,7 @@ bool membership_ring_lacks_quorum(const struct membership *c, bool without_self)
 /* True if a failover of the dead nodes would leave some keys without an owner that serves. */
 bool membership_ring_leaves_orphans(const struct membership *c);
 /* Gossips c->self with the current ring digest. */
-void membership_ring_announce(struct membership *c, usec_t now);
+void membership_announce_ring(struct membership *c, usec_t now);
 /* Runs failover, removal of dead nodes and ring reconciliation, as due. */
 void membership_failover_step(struct membership *c, usec_t now);
 void membership_failover_init(struct membership *c, usec_t now);
@@ -282,7 +287,7 @@ bool membership_votes_is_premature(const struct membership *c, const struct vote
 /* Starts a series with the entries in use and these changes. Returns false to be called again. */
 bool membership_votes_found(struct membership *c, const struct ring_changes *changes, usec_t now);
 /* Writes the messages of a vote and its changes, which point to *vote. Returns their number. */
-size_t membership_votes_messages(const struct vote_message *vote,
+size_t membership_rings_messages(const struct vote_message *vote,
                                  struct gossip_message ret[MEMBERSHIP_VOTE_MAX]);
 /* Returns a digest of the agreed ring and the draft in use; 0 if there is no agreed ring. */
 uint64_t membership_ring_origin_digest(const struct membership *c);
@@ -323,7 +328,7 @@ struct ring_entries *membership_majority_entries(struct membership *c, usec_t no
  * know that they are absent, and might found a series beside theirs. */
 bool membership_quorum_keeps_dead(const struct membership *c);
 /* Tells the other nodes if this one has begun or ceased to use the level quorum. */
-void membership_quorum_announce(struct membership *c, usec_t now);
+void membership_config_announce_quorum(struct membership *c, usec_t now);
 /* Follows the version clock of a vote's sender. */
 void membership_quorum_on_version(struct membership *c, uint64_t version, usec_t now);
 /* Fills in what the report says about leases. */
@@ -338,27 +343,17 @@ void membership_quorum_on_handover(struct membership *c, struct view *v);
 bool membership_quorum_delays_takeover(struct membership *c, usec_t now);
 /* Call after membership_votes_step(). */
 void membership_quorum_step(struct membership *c, usec_t now);
-/* False if five other nodes vote. Their majority then changes the ring entries too. */
-bool membership_quorum_votes(const struct membership *c, node_id id);
 
 /* -- membership_anti_entropy.c ----------------------------------------------------------------- */
 
-/* Returns false if out of memory. Free c->anti_entropy with free(). */
-MUST_CHECK bool membership_anti_entropy_init(struct membership *c);
 /* Makes the nodes that the reason names compare their replicas with the primaries; reports that. */
 void membership_anti_entropy_request(struct membership *c, enum membership_reason reason,
                                      usec_t now);
 /* Tells the workers of a view, about to replace c->view, what to resync and what may be missing. */
 void membership_anti_entropy_instruct(struct membership *c, struct view *v);
 /* Makes the GOSSIP_DIGEST for the saved ring. Returns false unless the cluster is degraded. */
-bool membership_anti_entropy_message(const struct membership *c, struct gossip_message *ret);
+bool membership_coverage_message(const struct membership *c, struct gossip_message *ret);
 
-/* Events. This node begins to join, without records. */
-void membership_anti_entropy_on_start(struct membership *c, usec_t now);
-/* It has loaded or discarded the records of its last run. They have all writes up to sure_until.
- * All members were last present at whole_at, and all but replaced ones at covered_at. */
-void membership_anti_entropy_on_records(struct membership *c, usec_t sure_until, usec_t whole_at,
-                                        usec_t covered_at);
 /* A packet has arrived from any node. */
 void membership_anti_entropy_on_packet(struct membership *c, usec_t now);
 /* It has served so far, and may have missed updates lately. The resync omits older values. */
@@ -375,7 +370,8 @@ void membership_anti_entropy_on_progress(struct membership *c,
 /* Compares if a ring entry, or a view that is about to replace c->view, requires it. */
 void membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *was,
                                       const struct ring_entry *is, usec_t now);
-void membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now);
+/* Returns true if it makes this node the primary of keys that it has not copied. */
+bool membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now);
 
 /* Questions. True if the resync for c->view is complete; if the barrier after it has begun. */
 bool membership_anti_entropy_has_copied(const struct membership *c);
@@ -390,7 +386,7 @@ bool membership_anti_entropy_was_away(const struct membership *c);
 bool membership_anti_entropy_has_judged(const struct membership *c);
 /* True if it may serve although no round has verified or dropped the records of its last run. If it
  * has to judge them, the ownership walk has to hide them first. */
-bool membership_anti_entropy_may_serve_first(const struct membership *c);
+bool membership_first_run_may_serve(const struct membership *c);
 /* True if the store has unverified records. */
 bool membership_anti_entropy_has_unverified(const struct membership *c);
 /* True if it has none, and no comparison or ownership walk is due or running. */
@@ -518,10 +514,6 @@ bool membership_slow_needs_resync(const struct membership *c);
 
 /* -- membership_restore.c ---------------------------------------------------------------------- */
 
-/* Takes the state of the last run; the arguments are those of membership_has_data(). */
-void membership_restore_read(struct membership *c, usec_t until, struct slice saved_ring,
-                             usec_t now);
-
 enum restore_result {
     RESTORE_NOT,  /* resync from the serving nodes, if any */
     RESTORE_WAIT, /* undecided; a timer is set */
@@ -535,7 +527,7 @@ void membership_restore_on_ring(struct membership *c, const struct vote_ring *r,
                                 const struct ring_entries *entries, usec_t now);
 /* True if this node has no files of its cluster, and no node serves. It then waits: its misses
  * could free locks that clients hold. */
-bool membership_restore_lacks_files(const struct membership *c);
+bool membership_first_run_lacks_files(const struct membership *c);
 /* See membership_locked_out(). */
 void membership_restore_shut(struct membership *c, usec_t now);
 
@@ -549,8 +541,6 @@ void membership_sync_digest(struct membership *c, const struct gossip_message *m
 bool membership_sync_is_pending(const struct membership *c, const struct addr *addr);
 /* After merging a reply: requests another exchange if the digests still differ. */
 void membership_sync_answered(struct membership *c, const struct addr *from);
-/* Appends this node's votes (membership_disk.c). Returns false if out of memory. */
-MUST_CHECK bool membership_sync_write_votes(struct membership *c, struct buf *out);
 
 /* Drops the open request. */
 void membership_votes_withdraw(struct membership *c);
@@ -634,6 +624,61 @@ void membership_barrier_on_change(struct membership *c);
  * was_away: see membership_anti_entropy.h. */
 bool membership_barrier_step(struct membership *c, bool was_away, usec_t now,
                              struct membership_barrier_end *ret);
+
+/* The sender of the state is a stranger, so the reply is a refusal. */
+void membership_sync_refuse(struct membership *c);
+/* Appends the entries in use, and the agreed ring that they are, or are a draft of. Returns false
+ * if out of memory. */
+bool membership_sync_append_ring(const struct membership *c, const struct ring_entries *used,
+                                 struct buf *out);
+/* Takes the name of the last complete ring of the last run; 0: none. */
+void membership_stand_in_restore(struct membership *c, uint32_t name);
+/* Appends the header of a state from that run. Returns false if out of memory. */
+bool membership_send_header(struct membership *c, uint64_t run, struct buf *out);
+/* Returns the entries of the agreed ring. They differ from those in use if that is a draft. */
+const struct ring_entries *membership_rings_agreed(const struct membership_rings *r);
+/* Appends the entries as messages of that kind. Returns false if out of memory. */
+bool membership_rings_append(const struct ring_entries *ops, enum gossip_kind kind,
+                             struct buf *out);
+/* Call once the saved ring of a data directory is read. */
+void membership_restore_begin(struct membership *c, usec_t now);
+/* Passes the changes of members on to the parts that act on them. Any step of SWIM may queue some.
+ */
+void membership_packet_follow_members(struct membership *c, usec_t now);
+/* Call once the saved ring of such a file is read. */
+void membership_memfile_begin(struct membership *c, usec_t now);
+/* Reports that this node has begun or ceased to seem isolated. */
+void membership_members_step(struct membership *c);
+/* True once this node has reached most nodes, or has had a lease, while there are quorum keys. */
+bool membership_majority_allows_leases(struct membership *c, usec_t now);
+/* Returns the member that has ended if a later process has its address, or 0. Its lease is still
+ * awaited: an address can also move between running machines. */
+node_id membership_identity_displaced(const struct membership *c, const struct addr *addr,
+                                      uint64_t nonce);
+/* It has loaded or discarded the records of its last run. They have all writes up to sure_until.
+ * All members were last present at whole_at, and all but replaced ones at covered_at. */
+void membership_coverage_on_records(struct membership *c, usec_t sure_until, usec_t whole_at,
+                                    usec_t covered_at);
+void membership_coverage_on_entry(struct membership *c, const struct ring_entry *was,
+                                  const struct ring_entry *is, usec_t now);
+/* Marks the nodes that were out while this one served, or have changed since it was last in sync
+ * with them, and sums up what they may lack. */
+void membership_coverage_on_view(const struct membership *c, struct view *v);
+/* Tells the workers of a view, about to replace c->view, since when writes may be missing. */
+void membership_coverage_instruct(const struct membership *c, struct view *v);
+/* Takes the values that were in force at the end of the last run. */
+void membership_config_restore(struct membership *c, const struct cluster_config *config);
+/* The last run ended while this node was foreign. The file does not name the other cluster. */
+void membership_complete_restore_foreign(struct membership *c);
+/* It has loaded or discarded the records of its last run. They have all writes up to sure_until. */
+void membership_anti_entropy_on_records(struct membership *c, usec_t sure_until);
+/* Events. This node begins to join. */
+void membership_anti_entropy_on_start(struct membership *c, usec_t now);
+/* Forgets an absence or a gap once no record from before it is left to verify. */
+void membership_anti_entropy_step(struct membership *c, bool is_degraded);
+/* True if both n and this node were resyncing while some keys had no serving owner, and n serves
+ * now. Either may have the older value of such a key, and neither was a primary for the other. */
+bool membership_anti_entropy_returns_beside(const struct view *before, const struct view_node *n);
 
 /* True if the driver calls so late that the process must have been paused. */
 static inline bool

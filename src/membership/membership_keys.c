@@ -26,24 +26,6 @@ membership_keys_init(struct membership *c, const struct membership_config *confi
     return c->crypto != NULL;
 }
 
-uint64_t
-membership_keys_first(const struct membership *c)
-{
-    if (!c->crypto ||
-        SETTINGS_LIVE(c->settings->cluster.cluster_encrypt) == SETTINGS_ENCRYPT_ACCEPT) {
-        return 0;
-    }
-    return gossip_crypto_keyring(c->crypto)->key[0].id;
-}
-
-struct gossip_message
-membership_keys_stamp(const struct membership *c)
-{
-    return (struct gossip_message){ .kind = GOSSIP_KEYS,
-                                    .stamp = gossip_crypto_keyring(c->crypto)->stamp,
-                                    .digest = c->self.keys };
-}
-
 size_t
 membership_keys_behind(const struct membership *c)
 {
@@ -98,7 +80,7 @@ membership_keys_state(const struct membership *c, struct buf *out)
     if (!c->crypto) {
         return true;
     }
-    m = membership_keys_stamp(c);
+    m = membership_send_keys_stamp(c);
     m.keys = slice_of(packed, keyring_pack(gossip_crypto_keyring(c->crypto), packed));
     size = gossip_size(&m);
     if (!buf_reserve(out, size)) {
@@ -124,24 +106,24 @@ ring_hear(struct membership *c, const struct gossip_message *m, usec_t now)
 
 /* Replies with the key that the peer used, since it may lack this node's active key. */
 static void
-stamp_tell(struct membership *c, const struct addr *to)
+stamp_tell(struct membership *c, struct membership_source to)
 {
-    struct gossip_message m = membership_keys_stamp(c);
+    struct gossip_message m = membership_send_keys_stamp(c);
 
-    membership_packet_seal(c, &(struct swim_send){ .addr = *to, .message = &m, .count = 1 },
-                           c->opened_by);
+    membership_send_sealed(c, &(struct swim_send){ .addr = *to.addr, .message = &m, .count = 1 },
+                           to.key);
 }
 
 void
-membership_keys_heard(struct membership *c, enum membership_way way, const struct gossip_message *m,
-                      const struct addr *from, usec_t now)
+membership_keys_heard(struct membership *c, struct membership_source from,
+                      const struct gossip_message *m, usec_t now)
 {
     int order;
 
-    if (c->crypto && way == MEMBERSHIP_SECRET) {
+    if (c->crypto && from.way == MEMBERSHIP_SECRET) {
         ring_hear(c, m, now);
     }
-    if (c->opened_by == 0) {
+    if (from.key == 0) {
         return; /* a state, or an unauthenticated datagram */
     }
     order = ring_compare(c, m->stamp, m->digest);
@@ -149,7 +131,7 @@ membership_keys_heard(struct membership *c, enum membership_way way, const struc
         stamp_tell(c, from);
     } else if (order > 0 && now >= c->out.differs_next) {
         c->out.differs_next = now + MEMBERSHIP_DIFFERS_EVERY;
-        membership_call(c, from);
+        membership_call(c, from.addr);
     }
 }
 

@@ -245,7 +245,7 @@ hand_over(struct membership *c, bool for_good, usec_t now)
     membership_life_on(c, for_good ? LIFE_ON_DRAIN : LIFE_ON_KEEP);
     membership_deadline_allow_transfer(c, now);
     if (entry_is_needed(c, now) || !entry_give_up(c, now) || c->change.kind != CHANGE_NONE) {
-        membership_ring_announce(c, now);
+        membership_announce_ring(c, now);
     }
 }
 
@@ -491,7 +491,7 @@ membership_leave_begin(struct membership *c, bool for_good, usec_t now)
     if (!for_good && c->self.phase == PHASE_UP && (keeps_records(c) || c->view->replicas > 1)) {
         membership_life_on(c, LIFE_ON_ANNOUNCE);
         membership_deadline_limit(c, now + membership_scale(c, STOP_WAIT));
-        membership_ring_announce(c, now);
+        membership_announce_ring(c, now);
     } else {
         hand_over(c, for_good || stop_is_for_good(c), now);
     }

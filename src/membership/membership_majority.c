@@ -23,11 +23,23 @@
 #define SILENT_MIN  (3 * USEC_PER_SEC)
 #define POLL_VOTERS 64u /* a larger ring goes by gossip alone: all nodes would ping all */
 
+/* False if five other nodes vote. Their majority then changes the ring entries too. */
+static bool
+node_counts(const struct membership *c, node_id id)
+{
+    const struct view_quorum *state = &c->view->quorum;
+
+    return !c->majority.has_leases || !state->has_leases ||
+           (state->ring.voter_count < VOTERS_MAX && !quorum_status_has_voter_per_zone(c->view)) ||
+           consensus_status(c->consensus)->has_lost_votes ||
+           quorum_status_is_voter(c->view, id);
+}
+
 static bool
 ring_entry_votes(const struct membership *c, const struct ring_entry *op)
 {
     return op && cluster_entry_votes(op, quorum_status_is_voter(c->view, op->node)) &&
-           membership_quorum_votes(c, op->node);
+           node_counts(c, op->node);
 }
 
 static size_t
@@ -93,6 +105,18 @@ majority_is_here(const struct membership *c, enum vote which)
     }
     return 2 * votes > voters ||
            (2 * votes == voters && (has_lowest || (voters <= 2 && !former_voter_is_away(c))));
+}
+
+bool
+membership_majority_allows_leases(struct membership *c, usec_t now)
+{
+    struct membership_majority *s = &c->majority;
+
+    s->has_leases |= (c->self.phase != PHASE_JOINING && c->majority.state == MAJORITY_YES &&
+                      !membership_is_provisional(c)) ||
+                     now < consensus_status(c->consensus)->lease_until;
+    s->has_leases &= c->view->quorum.is_used;
+    return s->has_leases;
 }
 
 bool

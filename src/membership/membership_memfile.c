@@ -13,9 +13,8 @@
 #define CLUSTER_WAIT (3 * USEC_PER_SEC) /* for a serving node; one without seeds must be called */
 
 void
-membership_has_memfile(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
+membership_memfile_begin(struct membership *c, usec_t now)
 {
-    membership_restore_read(c, until, saved_ring, now);
     c->memfile.state = MEMFILE_UNDECIDED;
     c->memfile.until =
         ring_plan_size(c->saved.rings.used) > 1 ? now + membership_scale(c, CLUSTER_WAIT) : now;
@@ -39,7 +38,7 @@ last_run_forget(struct membership *c, usec_t now)
     }
     membership_data_is_damaged(c);
     membership_former_keys_forget(c);
-    membership_anti_entropy_on_records(c, 0, now, now);
+    membership_coverage_on_records(c, 0, now, now);
     c->out.view_stale = true;
     c->out.view_next = now;
     return true;

@@ -15,7 +15,6 @@
 #include "cluster/view_quorum.h"
 #include "membership/membership_impl.h"
 #include "node/core/node.h"
-#include "settings/write_level.h"
 #include "store/store_replication.h"
 #include <string.h>
 
@@ -415,21 +414,6 @@ lease_publish(struct membership *c)
 }
 
 void
-membership_quorum_announce(struct membership *c, usec_t now)
-{
-    bool is_due = c->config.agreement.state >= AGREEMENT_FEW_NODES ||
-                  (c->node && c->work.seen < c->view->number); /* the settings follow the view */
-    bool is_needed = write_level_uses_quorum(c->settings) || (is_due && c->config.needs_leases);
-
-    if (is_needed != ((c->self.features & CLUSTER_QUORUM) != 0)) {
-        c->self.features ^= CLUSTER_QUORUM;
-        membership_announce(c, now);
-        c->out.view_stale = true;
-        c->out.view_next = now;
-    }
-}
-
-void
 membership_quorum_report(struct membership *c, struct consensus_report *report, usec_t now)
 {
     struct membership_quorum *q = &c->quorum;
@@ -442,12 +426,8 @@ membership_quorum_report(struct membership *c, struct consensus_report *report, 
     if (v->quorum.lacks_lease && now >= q->members_next) {
         (void)members_tell(c, v, now); /* if out of memory, a later step retries */
     }
-    q->has_begun |= (c->self.phase != PHASE_JOINING && c->majority.state == MAJORITY_YES &&
-                     !membership_is_provisional(c)) ||
-                    now < consensus_status(c->consensus)->lease_until;
-    q->has_begun &= v->quorum.is_used;
     report->uses_leases = v->quorum.is_used;
-    report->withholds = !q->has_begun;
+    report->withholds = !membership_majority_allows_leases(c, now);
     report->applied = c->work.seen >= v->ring_number && !c->life.has_left ? c->ring.view_digest : 0;
     report->is_settled = self_is_settled(c);
     report->is_waiting = v->quorum.is_waiting;
@@ -476,17 +456,6 @@ membership_quorum_step(struct membership *c, usec_t now)
         changes_note(c);
         lease_publish(c);
     }
-}
-
-bool
-membership_quorum_votes(const struct membership *c, node_id id)
-{
-    const struct view_quorum *state = &c->view->quorum;
-
-    return !c->quorum.has_begun || !state->has_leases ||
-           (state->ring.voter_count < VOTERS_MAX && !quorum_status_has_voter_per_zone(c->view)) ||
-           consensus_status(c->consensus)->has_lost_votes ||
-           quorum_status_is_voter(c->view, id);
 }
 
 bool

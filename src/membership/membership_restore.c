@@ -21,10 +21,7 @@
  * waits LOCKED_WAIT more, since the node that rejects it may have newer ones.
  */
 #include "membership/membership_impl.h"
-#include "node/core/node.h"
-#include "proto/gossip_codec.h"
 #include "settings/write_level.h"
-#include <assert.h>
 
 #define OTHERS_WAIT  (30 * USEC_PER_SEC) /* for the others: machines do not start all at once */
 #define NEW_WAIT     (2 * OTHERS_WAIT)   /* of a new node, for a member that has a ring */
@@ -34,75 +31,6 @@
 #define LAST_WAIT    (3 * USEC_PER_SEC)  /* once all are back: for one to start serving */
 #define MERGE_WAIT   USEC_PER_SEC        /* for the rings of the others that are back */
 #define ASK_EVERY    (USEC_PER_SEC / 2) /* between requests for a running node's ring */
-
-/* A saved time of 0 means none. */
-static void
-time_lower(usec_t *time, uint64_t saved)
-{
-    *time = saved > 0 && saved < (uint64_t)*time ? (usec_t)saved : *time;
-}
-
-/* Ignores malformed data. */
-void
-membership_restore_read(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
-{
-    struct gossip_codec_reader r;
-    struct gossip_message m;
-    enum gossip_codec_result result = gossip_codec_open(&r, saved_ring, c->label);
-    /* the clock may be behind */
-    usec_t last_record = saved_ring.len == 0 ? 1 : until < now ? until : now;
-    usec_t whole_at = last_record, covered_at = last_record, complete = 0;
-
-    assert(c->due == 0 && until > 0);
-    membership_self_init(c, now); /* loading the records may have taken long */
-    while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
-        if (m.kind == GOSSIP_CONFIG) {
-            c->config.in_force = *m.config;
-        }
-        if (membership_saved_read(c, &m) || m.kind != GOSSIP_DIGEST ||
-            membership_former_keys_read(c, &m)) {
-            continue;
-        }
-        if (m.digest == MEMBERSHIP_CLEAN_STOP) {
-            c->stand_in.last_ring = (uint32_t)m.ring_digest;
-        } else if (m.digest == MEMBERSHIP_HAD_ALL && c->node) {
-            c->node->had_all_until = (usec_t)m.ring_digest;
-        } else if (m.digest == MEMBERSHIP_DELIVERED && c->node) {
-            c->node->delivered_until = m.ring_digest < (uint64_t)now ? (usec_t)m.ring_digest : 0;
-        } else if (m.digest == MEMBERSHIP_FIRST_RUN) {
-            /* A run in the future had a wrong clock. */
-            c->self.first_run = ~m.ring_digest <= c->self.nonce ? ~m.ring_digest : 1;
-        } else if (m.digest != 0) {
-            time_lower(&whole_at, m.digest);
-            time_lower(&covered_at, m.ring_digest != 0 ? m.ring_digest : m.digest);
-        } else if (m.ring_digest != 0) {
-            complete = last_record;
-            time_lower(&complete, m.ring_digest);
-        } else {
-            c->complete.came_from = UINT64_MAX; /* the file does not name that cluster */
-        }
-    }
-    membership_saved_finish(c, r.header.from);
-    membership_anti_entropy_on_records(c, until, whole_at, covered_at);
-    if (complete != 0) {
-        membership_complete_restore(c, complete);
-    }
-    membership_former_keys_restore(c);
-}
-
-usec_t
-membership_saved_whole_at(const struct membership *c, struct slice saved_ring)
-{
-    struct gossip_codec_reader r;
-    struct gossip_message m;
-    enum gossip_codec_result result = gossip_codec_open(&r, saved_ring, c->label);
-    usec_t at = result == GOSSIP_CODEC_OK ? INT64_MAX : 0;
-
-    while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
-        time_lower(&at, m.kind == GOSSIP_DIGEST ? m.digest : 0);
-    }
-    return at;
-}
 
 /* True if its last run ended after its failover, so it may have old values above level one. */
 static bool
@@ -116,16 +44,13 @@ self_is_behind(const struct membership *c)
 }
 
 void
-membership_has_data(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
+membership_restore_begin(struct membership *c, usec_t now)
 {
-    c->self.first_run = saved_ring.len > 0 ? 1 : c->self.nonce; /* older releases save none */
-    membership_restore_read(c, until, saved_ring, now);
     if (ring_entries_find(c->saved.rings.used, c->self.id) || self_is_behind(c)) {
         c->restore.until = now + OTHERS_WAIT;
         /* announced while it joins */
         c->self.ring_digest = ring_entries_digest(c->saved.rings.used);
     }
-    membership_announce(c, now);
 }
 
 /* Finds a node that makes the saved ring obsolete; returns false if there is none. Such a node
@@ -239,6 +164,12 @@ membership_restore_shut(struct membership *c, usec_t now)
     }
 }
 
+bool
+membership_is_locked_out(const struct membership *c)
+{
+    return c->self.phase == PHASE_JOINING && c->restore.locked_until != 0;
+}
+
 static enum restore_result
 former_look(struct membership *c, usec_t now)
 {
@@ -277,7 +208,9 @@ former_tell(struct membership *c, usec_t now)
 {
     struct swim_member m;
 
-    membership_rings_learn(c, &c->saved.rings, now);
+    if (!membership_facts_heard(c, &c->saved.rings, true, now)) {
+        membership_votes_learn(c, &c->saved.rings, now);
+    }
     for (size_t i = 1; !c->saved.is_told && swim_member_at(c->swim, i, &m); i++) {
         if (m.state == MEMBER_ALIVE && m.info->ring_digest != c->digest) {
             membership_call(c, &m.info->addr);
@@ -436,18 +369,9 @@ node_has_files(const struct membership *c, const struct view_node *n)
 }
 
 bool
-membership_restore_lacks_files(const struct membership *c)
-{
-    return c->settings->disk.data_dir[0] != '\0' && c->self.weight > 0 &&
-           c->life.served != SERVED_HERE && write_level_may_exceed_one(c->settings) &&
-           membership_is_voted(c) && c->ring.agreed.cluster != c->saved.rings.vote.ring.cluster &&
-           !membership_others_serve(c);
-}
-
-bool
 membership_is_behind(const struct membership *c)
 {
-    if (membership_restore_lacks_files(c)) {
+    if (membership_first_run_lacks_files(c)) {
         return c->out.view_stale || membership_ring_strands(c, node_has_files, node_is_back);
     }
     /* With one replica, no node takes the keys of an absent one. */

@@ -142,7 +142,7 @@ join_step(struct membership *c, usec_t now)
     }
     if (c->self.weight == 0 ||
         (!membership_others_serve(c) && !membership_self_entry(c) &&
-         membership_anti_entropy_may_serve_first(c)) ||
+         membership_first_run_may_serve(c)) ||
         (node_is_in_ring(c, c->self.id) && membership_self_entry(c)->state != RING_LEAVING &&
          membership_replicas(c) == 1 && !c->saved.has_records)) {
         entry_serve(c, now);
@@ -166,7 +166,7 @@ sync_step(struct membership *c, usec_t now)
         entry_resync(c, now); /* other nodes changed its entry meanwhile */
     } else if (!membership_others_serve(c)) {
         if (self_is_first(c) && !others_may_serve(c, now) &&
-            !membership_restore_holds_back(c, now) && membership_anti_entropy_may_serve_first(c)) {
+            !membership_restore_holds_back(c, now) && membership_first_run_may_serve(c)) {
             entry_serve(c, now);
         }
     } else if (membership_slow_stays_out(c, now)) {
@@ -253,4 +253,5 @@ membership_self_init(struct membership *c, usec_t now)
 {
     membership_life_begin(c, now);
     membership_anti_entropy_on_start(c, now);
+    membership_coverage_on_records(c, 0, now, now);
 }

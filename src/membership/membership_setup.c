@@ -70,8 +70,8 @@ membership_new(const struct membership_config *config, usec_t now)
     rng_init(&c->rng, config->seed);
     c->label = gossip_codec_label(c->settings->cluster.cluster_name);
     c->ops = ring_entries_new();
-    if (c->ops && membership_rings_init(&c->saved.rings) && membership_rings_init(&c->rings) &&
-        membership_rings_init(&c->disk.votes) && membership_anti_entropy_init(c) &&
+    if (c->ops && membership_rings_init(&c->saved.rings) &&
+        membership_rings_init(&c->packet.rings) && membership_rings_init(&c->disk.votes) &&
         membership_keys_init(c, config)) {
         self_init(c, &config->self, now);
         c->swim = swim_make(c, now);
@@ -101,12 +101,11 @@ membership_free(struct membership *c)
     swim_free(c->swim);
     ring_entries_free(c->ops);
     membership_rings_fini(&c->saved.rings);
-    membership_rings_fini(&c->rings);
+    membership_rings_fini(&c->packet.rings);
     membership_rings_fini(&c->disk.votes);
     buf_free(&c->out.votes);
     consensus_free(c->consensus);
     buf_free(&c->out.bytes);
-    free(c->anti_entropy);
     free(c->others.absent.items);
     free(c->failover.given_up.items);
     free(c->superseded.deaths.items);
@@ -118,7 +117,8 @@ membership_free(struct membership *c)
     free(c->out.sync.items);
     free(c->out.tcp.items);
     free(c->out.note.items);
-    free(c->message.items);
-    free(c->info.items);
+    free(c->out.changes.items);
+    free(c->packet.message.items);
+    free(c->packet.info.items);
     free(c);
 }

@@ -45,6 +45,12 @@ ring_is_complete(const struct membership *c)
 }
 
 void
+membership_stand_in_restore(struct membership *c, uint32_t name)
+{
+    c->stand_in.last_ring = name;
+}
+
+void
 membership_stand_in_step(struct membership *c)
 {
     /* A changed ring may start a comparison before it has a view. That does not count. */

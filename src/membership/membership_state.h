@@ -255,6 +255,7 @@ enum majority_state { MAJORITY_YES, MAJORITY_POLLING, MAJORITY_NO };
 struct membership_majority {
     enum majority_state    state;
     bool                   is_noted; /* a minority, in the log and the metric */
+    bool                   has_leases; /* see membership_majority_allows_leases() */
     usec_t                 poll_since, polled_at, poll_next;
     struct membership_list heard;       /* node_id: since the last suspicion */
     usec_t                 skips_until; /* its views skip dead nodes, and it deposes none */
@@ -311,7 +312,7 @@ struct membership_facts {
 #define MEMBERSHIP_ASKED_MAX 16 /* digest exchanges tracked; others get no follow-up */
 
 /* Push/pull; see membership_sync.c. */
-struct membership_exchange {
+struct membership_sync {
     struct addr asked[MEMBERSHIP_ASKED_MAX]; /* were sent only a digest; port 0: none */
     unsigned            asked_next;                  /* to be overwritten */
     struct addr tell;       /* gets the full state next time; port 0: none */
@@ -323,7 +324,6 @@ struct membership_exchange {
 /* See membership_quorum.c. */
 struct membership_quorum {
     bool                   tracks;     /* the groups of keys: a member has had some at quorum */
-    bool                   has_begun;  /* it has reached most nodes, or had a lease */
     usec_t                 members_next;
     usec_t                 lapsed_at;  /* since when it lacks a lease; 0: it has one */
     usec_t                 pending_at; /* since when commands may be waiting; 0: none is */
@@ -384,6 +384,68 @@ struct membership_unreachable {
     usec_t                 late_until;    /* reports may be about a pause until then */
 };
 
+/* A period in which nodes may miss writes. It lasts a moment longer than its cause, because a
+ * report of missed updates may be in flight. */
+struct membership_lapse {
+    bool is_open;
+    usec_t clear_at; /* the last time outside such a period */
+    usec_t cause_at; /* the last time with a cause; 0: before the first step */
+};
+
+struct membership_anti_entropy {
+    /* The resync or comparison. */
+    uint64_t copy_round;    /* incremented to restart it */
+    enum view_part part;    /* of that round */
+    uint64_t compare_round; /* incremented to make the other nodes compare */
+    usec_t sure_until;      /* this node has received all writes up to this time */
+    bool ring_missed;       /* the next view marks all replicas as unverified */
+    bool misses_some;       /* it serves, but its replicas have missed updates */
+    bool fills;             /* struct view */
+    bool copied;            /* the resync for the current view is complete */
+    bool caught_up;         /* the barrier after the resync has begun; it drains writes in flight */
+    bool owns_orphans;      /* only a resyncing node may have some of its keys */
+    /* The records. */
+    bool unverified;      /* the store has such records */
+    bool has_skipped;     /* in this round, some had no serving owner to be offered to */
+    bool has_judged;      /* all those of its last run above level one have had a verdict */
+    bool was_away;        /* they may predate the time when this node began to serve */
+    bool had_gap;         /* they may predate missed updates */
+    bool merges;         /* it has met another cluster, and is not in sync with it yet */
+    /* Packets from other nodes. */
+    usec_t heard;                /* time of the last one */
+    usec_t silence, silence_end; /* the last long period without any */
+};
+
+struct membership_coverage {
+    bool keeps_deletions; /* a member may come back with old records */
+    struct membership_lapse degraded;  /* a member is away, or this node is not in sync */
+    struct membership_lapse uncovered; /* the same, apart from replaced members */
+    usec_t in_sync_at;                 /* the end of the last of those; 0: none has ended */
+    usec_t informed_until;             /* it has got every flush_all up to this time, */
+    bool informed;                     /* ... or up to now */
+    usec_t grown_at;                   /* struct view */
+    usec_t clustered_at; /* since when it has seeds or members; INT64_MAX: it has neither */
+};
+
+struct membership_identity {
+    bool is_own_seed;     /* its seeds include its own address */
+    usec_t stranger_next; /* the next event on a stranger */
+};
+
+struct membership_members {
+    usec_t wake_at; /* of swim's timers */
+    bool is_isolated;
+    usec_t accused_next, refused_next; /* the next such events */
+};
+
+struct membership_packet {
+    /* Contents of the current packet. */
+    struct membership_list message; /* struct gossip_message */
+    struct membership_list info;    /* struct member_info */
+    struct membership_rings rings;
+    usec_t sealed_next, foreign_next, bad_next, conflict_next; /* the next such events */
+};
+
 /* What the parts ask of the driver, and of the end of the call. Any part may write it. */
 struct membership_outbox {
     /* Emptied at the start of each call. */
@@ -395,6 +457,7 @@ struct membership_outbox {
     struct buf votes;            /* to save */
     usec_t wake_at;              /* of all timers except swim's */
     /* Kept until a step has acted on it. */
+    struct membership_list changes; /* struct swim_change: for the parts that act on them */
     bool view_stale;    /* a new view is needed, */
     usec_t view_next;   /* ... at this time or later, */
     usec_t view_soon;   /* ... or at this one after a member has died */
@@ -419,10 +482,12 @@ struct membership {
     struct ring_entries    *ops;
     struct member_info      self;   /* as last passed to swim */
     uint16_t                label;
-    bool                    isolated;
-    bool                    is_own_seed; /* its seeds include its own address */
     /* Each of these belongs to one file. */
-    struct membership_anti_entropy *anti_entropy; /* opaque */
+    struct membership_anti_entropy anti_entropy;
+    struct membership_coverage coverage;
+    struct membership_identity identity;
+    struct membership_members members;
+    struct membership_packet packet;
     struct membership_barrier  barrier;
     struct membership_change   change;
     struct membership_clock    clock;
@@ -430,7 +495,7 @@ struct membership {
     struct membership_config_state config;
     struct membership_rights   rights;
     struct membership_disk     disk;
-    struct membership_exchange exchange;
+    struct membership_sync sync;
     struct membership_facts    facts;
     struct membership_former_keys former_keys;
     struct membership_majority majority;
@@ -455,21 +520,11 @@ struct membership {
     usec_t due;         /* the last wake_at given to the driver */
     /* Keys. */
     struct gossip_crypto *crypto;    /* NULL: nothing is encrypted */
-    /* id of the key that decrypted the current packet; 0: plaintext */
-    uint64_t              opened_by;
     /* Views. */
     struct view *view;             /* the latest; owned by the driver once view_given */
-    /* Rate limits of events. */
-    usec_t sealed_next, foreign_next, bad_next, conflict_next, accused_next, refused_next;
-    usec_t stranger_next;
     struct membership_progress work; /* the latest report */
     struct membership_outbox   out;
-    usec_t      swim_wake;
     usec_t      ring_ran, ring_wake; /* the steps of majority and ring: last time, next timer */
     bool        is_routine;  /* this call leaves out the steps that visit all members */
     usec_t      swim_now;    /* of its last step */
-    /* Contents of the current packet. */
-    struct membership_list message; /* struct gossip_message */
-    struct membership_list info;    /* struct member_info */
-    struct membership_rings rings;
 };

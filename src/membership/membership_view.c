@@ -10,25 +10,6 @@
 #define VIEW_PER_NODE ((usec_t)200) /* large views are expensive to build */
 #define VIEW_CROWD    20u /* live members; from there on, a burst of member changes shares a view */
 
-bool
-membership_view_cares(const struct membership *c, const struct member_info *m)
-{
-    uint16_t i = view_find(c->view, m->id);
-    const struct member_info *old = i == VIEW_NO_NODE ? NULL : &c->view->node[i].info;
-
-    return !old || memcmp(&old->addr, &m->addr, sizeof m->addr) != 0 ||
-           old->nonce != m->nonce || old->client_port != m->client_port ||
-           old->weight != m->weight || old->workers != m->workers || old->phase != m->phase ||
-           old->version_max != m->version_max || old->features != m->features ||
-           old->keys != m->keys || old->voter_run != m->voter_run || old->search != m->search ||
-           cluster_config_diff(&old->asks, &m->asks) != 0 || old->unsaved != m->unsaved ||
-           old->rights != m->rights || old->operators != m->operators ||
-           old->guards != m->guards || old->first_run != m->first_run ||
-           (c->view->is_reshaping && old->ready != m->ready) ||
-           strcmp(old->host, m->host) != 0 || strcmp(old->zone, m->zone) != 0 ||
-           strcmp(old->name, m->name) != 0 || strcmp(old->release, m->release) != 0;
-}
-
 /* True if the member belongs in the view. */
 static bool
 member_shows(const struct membership *c, const struct swim_member *m)
@@ -108,6 +89,7 @@ view_instruct(struct membership *c, struct view *v)
     v->drains = c->life.stage == STOP_DRAINING;
     v->keeps_keys = !v->drains && membership_stopped_stays(c, c->self.id, false);
     membership_first_run_instruct(c, v);
+    membership_coverage_instruct(c, v);
     membership_anti_entropy_instruct(c, v);
 }
 
@@ -171,7 +153,10 @@ membership_view_step(struct membership *c, usec_t now)
     membership_superseded_on_view(c, v, now); /* the agreement on settings reads its result */
     membership_config_on_view(c, v, now);
     membership_rights_on_view(c, v, now);
-    membership_anti_entropy_on_view(c, v, now);
+    if (membership_anti_entropy_on_view(c, v, now)) {
+        membership_quorum_on_uncopied(c, v);
+    }
+    membership_coverage_on_view(c, v);
     membership_former_keys_on_view(c, v, now);
     membership_stand_in_on_view(c, v, now);
     view_take(c, v, true);

@@ -25,19 +25,6 @@ status_of(const struct membership *c)
 
 /* -- messages ---------------------------------------------------------------------------------- */
 
-size_t
-membership_votes_messages(const struct vote_message *vote,
-                          struct gossip_message ret[MEMBERSHIP_VOTE_MAX])
-{
-    size_t count = 0;
-
-    ret[count++] = (struct gossip_message){ .kind = GOSSIP_VOTE, .vote = vote };
-    for (unsigned i = 0; vote->changes && i < vote->changes->count; i++) {
-        ret[count++] = (struct gossip_message){ .kind = GOSSIP_VOTED, .op = vote->changes->at[i] };
-    }
-    return count;
-}
-
 static void
 message_send(void *arg, node_id to, const struct vote_message *m)
 {
@@ -49,7 +36,7 @@ message_send(void *arg, node_id to, const struct vote_message *m)
     if (swim_member_find(c->swim, to, &member) && member.info->addr.port != 0) {
         vote.version = c->node ? store_version_at(c->node->store, c->votes.now) : 0;
         membership_send(c, &member.info->addr, message,
-                        membership_votes_messages(&vote, message));
+                        membership_rings_messages(&vote, message));
     }
 }
 
@@ -225,10 +212,9 @@ void
 membership_votes_learn(struct membership *c, const struct membership_rings *heard, usec_t now)
 {
     const struct vote_message *vote = &heard->vote;
-    const struct ring_entries *agreed = vote->number != 0 ? heard->voted : heard->used;
+    const struct ring_entries *agreed = membership_rings_agreed(heard);
     uint64_t digest = ring_entries_digest(heard->used);
 
-    membership_restore_on_ring(c, &vote->ring, agreed, now);
     membership_disk_resume(c, &vote->ring, now);
     if (cluster_stays(c, &vote->ring, agreed, now)) {
         return;

@@ -282,10 +282,10 @@ __wrap_membership_identity_admits_datagram(struct membership *c,
 }
 
 bool
-__wrap_membership_identity_admits_state(struct membership *c, const struct gossip_codec_header *h,
-                                        struct membership_source source, usec_t now)
+__wrap_membership_identity_admits_state(struct membership *c,
+                                        const struct membership_caller *caller, usec_t now)
 {
-    (void)c, (void)h, (void)source, (void)now;
+    (void)c, (void)caller, (void)now;
     return true;
 }
 
@@ -398,15 +398,15 @@ node_end(struct node *n)
     }
     ring_entries_free(c->ops);
     membership_rings_fini(&c->saved.rings);
-    membership_rings_fini(&c->rings);
+    membership_rings_fini(&c->packet.rings);
     buf_free(&c->out.bytes);
     struct membership_list *lists[] = { &c->others.absent,
                                         &c->out.send,
                                         &c->out.sync,
                                         &c->out.tcp,
                                         &c->out.note,
-                                        &c->message,
-                                        &c->info,
+                                        &c->packet.message,
+                                        &c->packet.info,
                                         &c->majority.heard,
                                         &c->barrier.confirmed,
                                         &c->barrier.neighbours,
@@ -446,8 +446,8 @@ node_copy(const struct node *was)
     c->anti_entropy = &n->anti_entropy;
     c->swim = &n->swim;
     c->out.bytes = (struct buf){ 0 };
-    c->others.absent = c->out.send = c->out.sync = c->out.tcp = c->out.note = c->message = c->info =
-        (struct membership_list){ 0 };
+    c->others.absent = c->out.send = c->out.sync = c->out.tcp = c->out.note = c->packet.message =
+        c->packet.info = (struct membership_list){ 0 };
     c->barrier.confirmed = ids_copy(c, &was->control.barrier.confirmed);
     c->barrier.neighbours = ids_copy(c, &was->control.barrier.neighbours);
     c->majority.heard = ids_copy(c, &was->control.majority.heard);
@@ -455,7 +455,8 @@ node_copy(const struct node *was)
     c->consensus = &n->consensus;
     c->ops = ring_entries_copy(was->control.ops, NULL);
     /* No modelled node restarts with records. */
-    if (!c->ops || !membership_rings_init(&c->saved.rings) || !membership_rings_init(&c->rings)) {
+    if (!c->ops || !membership_rings_init(&c->saved.rings) ||
+        !membership_rings_init(&c->packet.rings)) {
         abort();
     }
     n->made->users++;

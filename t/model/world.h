@@ -6,7 +6,6 @@
  */
 #pragma once
 #include "consensus_model.h"
-#include "membership/membership_anti_entropy_impl.h"
 #include "membership/membership_impl.h"
 #include "swim_model.h"
 #include <stdio.h>
