@@ -4,7 +4,7 @@
  * A setting gets another value once all members with keys ask for that one. A dead member counts
  * with its last announcement until it is superseded or forgotten: it may run behind a partition.
  * Rules come into force when they are adopted. Placement and replicas follow when the keys have
- * moved: membership/membership_config.c.
+ * moved: membership/decisions/membership_config.h.
  *
  * Pure functions. Any thread.
  */

@@ -28,7 +28,7 @@ struct view_node {
     uint64_t           known_as;    /* its run and stamp when it last served beside this node;
                                        0: it was out */
     uint64_t           complete_as; /* its run, stamp and ring in this node's last complete ring
-                                       (membership_stand_in.c) */
+                                       (membership_stand_in.h) */
     bool               is_behind;   /* they differ now, so it may lack what this node knew then,
                                        and this node's return has yet to repair that */
     bool               has_stayed;  /* since they were last in sync, neither has restarted, and

@@ -231,7 +231,7 @@ keys_use(struct gateway *g, const struct keyring *ring)
     }
 }
 
-/* The newer key ring wins, as between nodes: membership/membership_keys.c. */
+/* The newer key ring wins, as between nodes: membership/gossip/membership_keys.h. */
 static void
 keys_hear(struct gateway *g, const struct gateway_state *s)
 {
@@ -271,7 +271,7 @@ keys_step(struct gateway *g, usec_t now, struct gateway_out *out)
 
 /* -- states ------------------------------------------------------------------------------------ */
 
-/* True if the state is of the gateway's cluster, by the rules of membership_identity.c. */
+/* True if the state is of the gateway's cluster, by the rules of membership_identity.h. */
 static bool
 state_is_related(const struct gateway *g, const struct gateway_state *s)
 {

@@ -138,14 +138,14 @@ struct membership_out {
 };
 
 /*
- * Reports that the node has records of its last run; see membership_restore.c. Call before the
+ * Reports that the node has records of its last run; see membership_restore.h. Call before the
  * first membership_tick().
  *
  * until: approximate time of day up to which that run received all writes; not 0.
  * saved_ring: the last output of membership_write_ring() in that run, or empty.
  */
 void membership_has_data(struct membership *c, usec_t until, struct slice saved_ring, usec_t now);
-/* In place of that, for the records of a memory file; see membership_memfile.c. */
+/* In place of that, for the records of a memory file; see membership_memfile.h. */
 void membership_has_memfile(struct membership *c, usec_t until, struct slice saved_ring,
                             usec_t now);
 /* While this is true, the driver has to remove all records, and then report that it has. */

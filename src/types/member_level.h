@@ -19,7 +19,7 @@ enum member_capability {
     CAN_LONG_IDS = 2, /* deduplicates commands with a chunked value too */
     /* 0.3.0 */
     CAN_REMOVALS = 3,    /* takes the frames of removal_sync.h */
-    CAN_IDENTITY = 3,    /* refuses strangers (membership/membership_identity.c) */
+    CAN_IDENTITY = 3,    /* refuses strangers (membership/knowledge/membership_identity.h) */
     CAN_COPIES = 3,      /* takes the frames of node/replication/copies/key_lookup.h */
     CAN_RELAYS = 3,      /* takes PEER_RELAY, PEER_ECHO, GOSSIP_LINK and GOSSIP_RELAYED */
     CAN_GROUP_JOINS = 3, /* knows RING_PROPOSER_GROUP */

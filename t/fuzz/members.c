@@ -8,7 +8,7 @@
  * can restart, with its saved ring and votes damaged.
  */
 #include "membership/gossip_crypto.h"
-#include "membership/membership_impl.h"
+#include "membership/step/membership_whole.h"
 #include "proto/gossip_codec.h"
 
 #include <assert.h>

@@ -5,14 +5,14 @@
  * voters at level 1.
  */
 #pragma once
-#include "membership/membership_impl.h"
+#include "membership/step/membership_whole.h"
 
 /* Makes a node of any level lack voters. Call before old_release_act(). */
 static inline void
 old_release_drop_votes(struct membership *c)
 {
     c->self.features &= ~(uint64_t)CLUSTER_VOTES;
-    c->ring.uses_facts = true;
+    c->ring->uses_facts = true;
 }
 
 /* Call right after membership_new(). */

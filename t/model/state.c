@@ -145,42 +145,50 @@ put_control(struct paper *p, const struct membership *c, const struct swim *s)
 {
     const struct membership_anti_entropy *a = c->anti_entropy;
     const bool flags[] = {
-        c->life.has_met, a->ring_missed, a->copied, a->caught_up, c->out.view_stale, a->misses_some,
-        a->had_gap, c->life.has_left, c->change.has_drained, c->leave.offers_last,
-        c->leave.offers_dropped,
+        c->life->has_met,
+        a->ring_missed,
+        a->copied,
+        a->caught_up,
+        c->out.view_stale,
+        a->misses_some,
+        a->had_gap,
+        c->life->has_left,
+        c->change->has_drained,
+        c->leave->offers_last,
+        c->leave->offers_dropped,
     };
 
-    put_ring(p, c->ring.agreed.epoch, c->ops);
-    for (unsigned k = 0; k < c->votes.request.count; k++) {
-        put_entry(p, &c->votes.request.at[k]);
+    put_ring(p, c->ring->agreed.epoch, c->ops);
+    for (unsigned k = 0; k < c->votes->request.count; k++) {
+        put_entry(p, &c->votes->request.at[k]);
     }
-    put(p, (uint64_t)c->votes.request.count << 8 | c->change.kind);
-    put(p, c->life.stage << 12 | c->majority.state << 8 | c->barrier.state << 4 | c->self.phase);
+    put(p, (uint64_t)c->votes->request.count << 8 | c->change->kind);
+    put(p, c->life->stage << 12 | c->majority->state << 8 | c->barrier->state << 4 | c->self.phase);
     for (size_t k = 0; k < sizeof flags / sizeof *flags; k++) {
         put(p, flags[k]);
     }
-    put_rank(p, STAMPS + (unsigned)(c->self.id - MODEL_ID), (uint64_t)c->change.told_from);
+    put_rank(p, STAMPS + (unsigned)(c->self.id - MODEL_ID), (uint64_t)c->change->told_from);
     put_digest(p, c->self.ready);
     put_digest(p, c->digest);
-    put_digest(p, c->ring.applied_digest);
-    put_digest(p, !membership_barrier_is_open(c) ? 0 : c->barrier.digest);
-    for (size_t k = 0; membership_barrier_is_open(c) && k < c->barrier.confirmed.count; k++) {
-        put(p, ((const node_id *)c->barrier.confirmed.items)[k]);
+    put_digest(p, c->ring->applied_digest);
+    put_digest(p, !membership_barrier_is_open(c) ? 0 : c->barrier->digest);
+    for (size_t k = 0; membership_barrier_is_open(c) && k < c->barrier->confirmed.count; k++) {
+        put(p, ((const node_id *)c->barrier->confirmed.items)[k]);
     }
-    put(p, !membership_barrier_is_open(c) ? 0 : c->barrier.cause);
-    put(p, c->barrier.questioner.port);
-    for (unsigned k = 0; k < c->barrier.asker_count; k++) {
-        put(p, c->barrier.asker[k].port);
+    put(p, !membership_barrier_is_open(c) ? 0 : c->barrier->cause);
+    put(p, c->barrier->questioner.port);
+    for (unsigned k = 0; k < c->barrier->asker_count; k++) {
+        put(p, c->barrier->asker[k].port);
     }
-    put_digest(p, c->barrier.questioner.port != 0 ? c->barrier.question.ring_digest : 0);
+    put_digest(p, c->barrier->questioner.port != 0 ? c->barrier->question.ring_digest : 0);
     for (unsigned k = 0; k < MODEL_NODES; k++) {
         const struct member_info *m = &s->info[k];
 
         put_rank(p, INCARNATIONS + k, m->incarnation);
         put(p, m->nonce << 8 | (uint64_t)m->phase << 4 | s->state[k]);
         put_digest(p, m->ready);
-        put(p, c->majority.state != MAJORITY_YES &&
-                   membership_list_has(&c->majority.heard, m->id));
+        put(p, c->majority->state != MAJORITY_YES &&
+                   membership_list_has(&c->majority->heard, m->id));
     }
 }
 
@@ -209,9 +217,9 @@ put_node(struct paper *p, int i, const struct node *n)
     put(p, (uint64_t)n->record << 8 | n->told);
     put(p, (uint64_t)n->hidden << 1 | n->missed_live);
     put(p, n->offered == n->lives[0]->view->copies);
-    put(p, n->lives[0]->view->compare_round == n->anti_entropy.compare_round);
-    put_control(p, &n->control, &n->swim);
-    put_rank(p, ROUNDS + (unsigned)i, n->anti_entropy.copy_round);
+    put(p, n->lives[0]->view->compare_round == n->whole.anti_entropy.compare_round);
+    put_control(p, &n->whole.handle, &n->swim);
+    put_rank(p, ROUNDS + (unsigned)i, n->whole.anti_entropy.copy_round);
     put_view(p, i, n->made->view);
     put_rank(p, VIEWS + (unsigned)i, n->swept);
     for (unsigned k = 0; k < model.workers; k++) {
@@ -327,10 +335,10 @@ world_check_end(const struct world *w)
             continue;
         }
         run++;
-        if (digest != 0 && n->control.digest != digest) {
+        if (digest != 0 && n->whole.handle.digest != digest) {
             wrong("(5) node %d never agrees on the ring entries", i);
         }
-        digest = n->control.digest;
+        digest = n->whole.handle.digest;
         for (unsigned k = 0; k < model.workers; k++) {
             serves = serves || worker_serves(n, k);
         }
@@ -435,11 +443,11 @@ world_print(const struct world *w, FILE *out)
         if (!n->runs) {
             continue;
         }
-        fprintf(out, "      %d: %s%s,%s record %u of %u;", i, phase[n->control.self.phase],
-                membership_barrier_is_open(&n->control) ? " waits" : "",
+        fprintf(out, "      %d: %s%s,%s record %u of %u;", i, phase[n->whole.handle.self.phase],
+                membership_barrier_is_open(&n->whole.handle) ? " waits" : "",
                 n->hidden ? " hidden" : "", n->record, w->floor);
-        for (size_t k = 0; k < ring_entries_count(n->control.ops); k++) {
-            const struct ring_entry *op = ring_entries_at(n->control.ops, k);
+        for (size_t k = 0; k < ring_entries_count(n->whole.handle.ops); k++) {
+            const struct ring_entry *op = ring_entries_at(n->whole.handle.ops, k);
 
             if (op->kind == RING_ENTRY_MEMBER) {
                 fprintf(out, " %d=%s", (int)(op->node - MODEL_ID), state[op->state]);

@@ -13,11 +13,11 @@ ring_write(const struct node *n, struct vote_message *vote, struct gossip_messag
 {
     size_t count = 0;
 
-    for (; count < ring_entries_count(n->control.ops); count++) {
+    for (; count < ring_entries_count(n->whole.handle.ops); count++) {
         m[count] = (struct gossip_message){ .kind = GOSSIP_RING,
-                                            .op = *ring_entries_at(n->control.ops, count) };
+                                            .op = *ring_entries_at(n->whole.handle.ops, count) };
     }
-    if (membership_is_voted(&n->control)) {
+    if (membership_is_voted(&n->whole.handle)) {
         *vote = consensus_news(&n->consensus);
         m[count++] = (struct gossip_message){ .kind = GOSSIP_VOTE, .vote = vote };
     }
@@ -34,7 +34,8 @@ do_talk(struct world *w, int i, int j)
     size_t count = ring_write(from, &vote, m);
     bool news = swim_model_gossip(&from->swim, &swim);
 
-    if (!news && from->control.digest == was->control.digest && was->control.life.has_met) {
+    if (!news && from->whole.handle.digest == was->whole.handle.digest &&
+        was->whole.handle.life->has_met) {
         return false;
     }
     world_own(w, j)->swim = swim;
@@ -46,24 +47,24 @@ do_talk(struct world *w, int i, int j)
 static bool
 do_ask(struct world *w, int i, int j)
 {
-    const struct membership *c = &w->node[i]->control;
+    const struct membership *c = &w->node[i]->whole.handle;
     const struct ring_entry *cause =
-        model.facts ? ring_entries_find(c->ops, c->barrier.cause) : NULL;
+        model.facts ? ring_entries_find(c->ops, c->barrier->cause) : NULL;
     struct gossip_message m[2] = { { .kind = GOSSIP_AGREE, .seq = 1, .ring_digest = c->digest },
                                    { .kind = GOSSIP_RING } };
-    const struct membership *theirs = &w->node[j]->control;
-    const struct membership_barrier *b = &theirs->barrier;
+    const struct membership *theirs = &w->node[j]->whole.handle;
+    const struct membership_barrier *b = theirs->barrier;
 
     if (!membership_barrier_is_open(c) || w->node[i]->swim.info[j].id == 0 ||
         w->node[i]->swim.state[j] != MEMBER_ALIVE || w->agreed[j][i] == c->digest ||
         (b->questioner.port == i + 1 && b->question.ring_digest == c->digest) ||
-        membership_list_has(&c->barrier.confirmed, MODEL_ID + (unsigned)j)) {
+        membership_list_has(&c->barrier->confirmed, MODEL_ID + (unsigned)j)) {
         return false;
     }
     if (cause) {
         m[1].op = *cause;
-    } else if (theirs->joined) {
-        consensus_learn(&world_own(w, j)->consensus, &c->ring.agreed, c->ops, 0);
+    } else if (theirs->life->has_met) {
+        consensus_learn(&world_own(w, j)->consensus, &c->ring->agreed, c->ops, 0);
         node_control(w, j);
     }
     node_hear(w, j, i, false, m, cause ? 2 : 1);
@@ -87,10 +88,10 @@ do_agreed(struct world *w, int i, int j)
 static bool
 do_pong(struct world *w, int i, int j)
 {
-    const struct membership *c = &w->node[j]->control;
+    const struct membership *c = &w->node[j]->whole.handle;
 
-    if (c->majority.state == MAJORITY_YES || c->swim->info[i].id == 0 ||
-        membership_list_has(&c->majority.heard, MODEL_ID + (unsigned)i)) {
+    if (c->majority->state == MAJORITY_YES || c->swim->info[i].id == 0 ||
+        membership_list_has(&c->majority->heard, MODEL_ID + (unsigned)i)) {
         return false;
     }
     node_hear(w, j, i, false, &(struct gossip_message){ .kind = GOSSIP_ACK }, 1);
@@ -103,19 +104,20 @@ do_pong(struct world *w, int i, int j)
 static bool
 do_vote(struct world *w, int i)
 {
-    const struct membership *c = &w->node[i]->control;
+    const struct membership *c = &w->node[i]->whole.handle;
 
-    if (c->votes.request.count == 0 || c->digest != w->voters.status.ring.digest) {
+    if (c->votes->request.count == 0 || c->digest != w->voters.status.ring.digest) {
         return false;
     }
-    consensus_model_decide(&w->voters, &c->votes.request);
+    consensus_model_decide(&w->voters, &c->votes->request);
     return true;
 }
 
 static bool
 do_follow(struct world *w, int i)
 {
-    if (!w->node[i]->control.life.has_met && w->node[i]->control.self.phase == PHASE_JOINING) {
+    if (!w->node[i]->whole.handle.life->has_met &&
+        w->node[i]->whole.handle.self.phase == PHASE_JOINING) {
         return false; /* the voters do not know of it */
     }
     if (w->node[i]->consensus.status.ring.epoch == w->voters.status.ring.epoch) {
@@ -198,12 +200,12 @@ do_timeout(struct world *w, int i)
 {
     struct membership *c;
 
-    if (w->left.timeouts == 0 || w->node[i]->control.majority.state != MAJORITY_POLLING) {
+    if (w->left.timeouts == 0 || w->node[i]->whole.handle.majority->state != MAJORITY_POLLING) {
         return false;
     }
     w->left.timeouts--;
-    c = &world_own(w, i)->control;
-    c->majority.state = MAJORITY_NO;
+    c = &world_own(w, i)->whole.handle;
+    c->majority->state = MAJORITY_NO;
     c->out.view_stale = true;
     node_control(w, i);
     return true;
@@ -216,7 +218,7 @@ do_rest(struct world *w, int i, bool for_good)
     struct node *n = world_own(w, i);
 
     w->left.rests--;
-    membership_leave(&n->control, for_good, world_time(w), &out);
+    membership_leave(&n->whole.handle, for_good, world_time(w), &out);
     if (out.view) {
         struct sight *s = calloc(1, sizeof *s);
 
@@ -254,7 +256,7 @@ transition_apply(struct world *w, struct transition m)
     case MOVE_PAGE:
         return n->runs && worker_page(w, m.i, m.j, m.w);
     case MOVE_EXIT:
-        return n->runs && n->control.life.has_left && do_exit(w, m.i);
+        return n->runs && n->whole.handle.life->has_left && do_exit(w, m.i);
     case MOVE_MISS:
         return both == false && n->runs && w->node[m.j]->run > 0 && do_bury(w, m.i, m.j);
     case MOVE_GAP:
@@ -278,7 +280,7 @@ transition_apply(struct world *w, struct transition m)
     case MOVE_BURY:
         return both && do_bury(w, m.i, m.j);
     case MOVE_REST:
-        return n->runs && w->left.rests > 0 && n->control.life.stage == STOP_NONE &&
+        return n->runs && w->left.rests > 0 && n->whole.handle.life->stage == STOP_NONE &&
                do_rest(w, m.i, m.j);
     case MOVE_DROP:
         return both && w->left.drops > 0 && n->track[m.w][m.j].flights > 0 &&

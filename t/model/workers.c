@@ -298,7 +298,7 @@ worker_hear(struct world *w, int i, int j, unsigned k)
     wait_heard(w, e.version, !refused);
     t->gap |= refused ? e.gap : 0;
     missed_note(from, k, refused ? e.version : 0, false);
-    if (to->gap || to->hidden != to->anti_entropy.unverified) {
+    if (to->gap || to->hidden != to->whole.anti_entropy.unverified) {
         node_control(w, j);
     }
     if (from->runs) {

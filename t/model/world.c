@@ -125,8 +125,8 @@ world_time(const struct world *w)
     for (int i = 0; i < MODEL_NODES; i++) {
         const struct node *n = w->node[i];
 
-        for (size_t k = 0; n && n->runs && k < ring_entries_count(n->control.ops); k++) {
-            usec_t stamp = ring_entries_at(n->control.ops, k)->stamp;
+        for (size_t k = 0; n && n->runs && k < ring_entries_count(n->whole.handle.ops); k++) {
+            usec_t stamp = ring_entries_at(n->whole.handle.ops, k)->stamp;
 
             latest = stamp > latest ? stamp : latest;
         }
@@ -143,15 +143,16 @@ world_time(const struct world *w)
 static void
 control_due(struct membership *c, usec_t now)
 {
-    c->due = c->out.view_next = c->out.view_soon = c->change.defend_next = c->facts.tell_next = 0;
-    c->ring.changed_at = c->majority.skips_until = c->life.slept_until = c->life.taken_until = 0;
-    c->failover.resync_next = c->failover.forget_next = c->out.differs_next =
-        c->majority.poll_next = LATER;
-    c->barrier.ask_at = 0;
-    c->deadline.at = LATER;
-    c->deadline.acked_at = now;
-    c->leave.unanswered = 0; /* a stopping node decides by what it has heard so far */
-    c->barrier.since = c->majority.poll_since = c->votes.request_at = now;
+    c->due = c->out.view_next = c->out.view_soon = c->change->defend_next = c->facts->tell_next = 0;
+    c->ring->changed_at = c->majority->skips_until = c->life->slept_until = c->life->taken_until =
+        0;
+    c->failover->resync_next = c->failover->forget_next = c->out.differs_next =
+        c->majority->poll_next = LATER;
+    c->barrier->ask_at = 0;
+    c->deadline->at = LATER;
+    c->deadline->acked_at = now;
+    c->leave->unanswered = 0; /* a stopping node decides by what it has heard so far */
+    c->barrier->since = c->majority->poll_since = c->votes->request_at = now;
 }
 
 /* Applies the output of a membership call. */
@@ -165,7 +166,7 @@ control_obey(struct world *w, int i, const struct membership_out *out)
         struct gossip_codec_reader r;
         struct gossip_message m;
 
-        if (gossip_codec_open(&r, out->send[k].bytes, n->control.label) == GOSSIP_CODEC_OK &&
+        if (gossip_codec_open(&r, out->send[k].bytes, n->whole.handle.label) == GOSSIP_CODEC_OK &&
             gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK && m.kind == GOSSIP_AGREED) {
             w->agreed[i][to] = m.ring_digest;
         }
@@ -177,7 +178,7 @@ control_obey(struct world *w, int i, const struct membership_out *out)
         s->view = out->view;
         sight_use(&n->made, s);
     }
-    assert(n->control.view == n->made->view);
+    assert(n->whole.handle.view == n->made->view);
 }
 
 /* Mutants RULE_AGREE and RULE_TOLD: skip the ring barrier. RULE_COPY: a node that was declared dead
@@ -187,13 +188,13 @@ control_break(struct membership *c)
 {
     if (membership_barrier_is_open(c) && (model.without == RULE_AGREE ||
                        (model.without == RULE_TOLD && c->self.phase == PHASE_SYNCING))) {
-        c->barrier.state = BARRIER_PASSED;
+        c->barrier->state = BARRIER_PASSED;
         c->out.view_stale = true;
     }
     if (model.without == RULE_COPY && c->self.phase == PHASE_UP &&
-        c->change.kind == CHANGE_RESYNC) {
-        c->votes.request.count = 0;
-        membership_request_own(c, CHANGE_SERVE, RING_UP, c->barrier.since + 1);
+        c->change->kind == CHANGE_RESYNC) {
+        c->votes->request.count = 0;
+        membership_request_own(c, CHANGE_SERVE, RING_UP, c->barrier->since + 1);
     }
 }
 
@@ -239,14 +240,14 @@ void
 node_control(struct world *w, int i)
 {
     struct node *n = w->node[i];
-    struct membership *c = &n->control;
+    struct membership *c = &n->whole.handle;
 
     for (int round = 0; round < 6; round++) {
         struct membership_progress work = node_works(n);
         uint64_t digest = c->digest;
         const struct view *view = c->view;
         enum member_phase phase = (enum member_phase)c->self.phase;
-        bool agreed = !membership_barrier_is_open(c), copied = n->anti_entropy.copied;
+        bool agreed = !membership_barrier_is_open(c), copied = n->whole.anti_entropy.copied;
         struct membership_out out;
         usec_t now = world_time(w);
 
@@ -256,7 +257,7 @@ node_control(struct world *w, int i)
         control_break(c);
         control_obey(w, i, &out);
         if (digest == c->digest && view == c->view && phase == c->self.phase &&
-            agreed == !membership_barrier_is_open(c) && copied == n->anti_entropy.copied &&
+            agreed == !membership_barrier_is_open(c) && copied == n->whole.anti_entropy.copied &&
             !c->out.view_stale) {
             break;
         }
@@ -294,7 +295,7 @@ node_hear(struct world *w, int i, int from, bool state, const struct gossip_mess
           size_t count)
 {
     struct node *n = world_own(w, i);
-    struct gossip_codec_header h = { .label = n->control.label, .version = GOSSIP_CODEC_FORMAT,
+    struct gossip_codec_header h = { .label = n->whole.handle.label, .version = GOSSIP_CODEC_FORMAT,
                                      .from = MODEL_ID + (unsigned)from, .nonce = 1 };
     struct addr addr = addr_of(from);
     char bytes[4096];
@@ -305,12 +306,12 @@ node_hear(struct world *w, int i, int from, bool state, const struct gossip_mess
     for (size_t k = 0; k < count; k++) {
         len += gossip_codec_write(&m[k], bytes + len, sizeof bytes - len);
     }
-    control_due(&n->control, now);
-    control_break(&n->control);
+    control_due(&n->whole.handle, now);
+    control_break(&n->whole.handle);
     if (state) {
-        membership_on_state(&n->control, false, false, &addr, slice_of(bytes, len), now, &out);
+        membership_on_state(&n->whole.handle, false, false, &addr, slice_of(bytes, len), now, &out);
     } else {
-        membership_datagram(&n->control, &addr, slice_of(bytes, len), now, &out);
+        membership_datagram(&n->whole.handle, &addr, slice_of(bytes, len), now, &out);
     }
     control_obey(w, i, &out);
     node_control(w, i);
@@ -348,23 +349,21 @@ node_start(struct world *w, int i, bool alone)
         old_release_drop_votes(c);
         old_release_act(c, MEMBER_LEVEL, MODEL_START);
     }
-    n->control = *c;
+    n->whole = *(struct membership_whole *)c;
+    (void)membership_whole_link(&n->whole);
     n->consensus = *c->consensus;
-    n->control.consensus = &n->consensus;
+    n->whole.handle.consensus = &n->consensus;
     consensus_free(c->consensus);
-    n->anti_entropy = *c->anti_entropy;
-    n->control.anti_entropy = &n->anti_entropy;
-    free(c->anti_entropy);
     n->swim = *c->swim;
-    n->control.swim = &n->swim;
-    n->control.life.join_until = LATER;
+    n->whole.handle.swim = &n->swim;
+    n->whole.handle.life->join_until = LATER;
     free(c->swim);
     free(c);
     n->runs = true;
     n->made = calloc(1, sizeof *n->made);
     assert(n->made);
-    *n->made = (struct sight){ n->control.view, 1 };
-    n->control.out.view_given = true;
+    *n->made = (struct sight){ n->whole.handle.view, 1 };
+    n->whole.handle.out.view_given = true;
     for (unsigned k = 0; k < model.workers; k++) {
         sight_use(&n->lives[k], n->made);
         n->copied[k] = 0;
@@ -385,7 +384,7 @@ node_start(struct world *w, int i, bool alone)
 void
 node_end(struct node *n)
 {
-    struct membership *c = &n->control;
+    struct membership *c = &n->whole.handle;
 
     if (!n->runs) {
         return;
@@ -397,20 +396,20 @@ node_end(struct node *n)
         sight_use(&n->lives[k], NULL);
     }
     ring_entries_free(c->ops);
-    membership_rings_fini(&c->saved.rings);
-    membership_rings_fini(&c->packet.rings);
+    membership_rings_fini(&c->saved->rings);
+    membership_rings_fini(&c->packet->rings);
     buf_free(&c->out.bytes);
-    struct membership_list *lists[] = { &c->others.absent,
+    struct membership_list *lists[] = { &c->others->absent,
                                         &c->out.send,
                                         &c->out.sync,
                                         &c->out.tcp,
-                                        &c->out.note,
-                                        &c->packet.message,
-                                        &c->packet.info,
-                                        &c->majority.heard,
-                                        &c->barrier.confirmed,
-                                        &c->barrier.neighbours,
-                                        &c->superseded.deaths };
+                                        &c->out.note, &c->out.changes,
+                                        &c->packet->message,
+                                        &c->packet->info,
+                                        &c->majority->heard,
+                                        &c->barrier->confirmed,
+                                        &c->barrier->neighbours,
+                                        &c->superseded->deaths };
 
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         free(lists[i]->items);
@@ -442,21 +441,20 @@ node_copy(const struct node *was)
     if (!n->runs) {
         return n;
     }
-    c = &n->control;
-    c->anti_entropy = &n->anti_entropy;
+    c = membership_whole_link(&n->whole);
     c->swim = &n->swim;
     c->out.bytes = (struct buf){ 0 };
-    c->others.absent = c->out.send = c->out.sync = c->out.tcp = c->out.note = c->packet.message =
-        c->packet.info = (struct membership_list){ 0 };
-    c->barrier.confirmed = ids_copy(c, &was->control.barrier.confirmed);
-    c->barrier.neighbours = ids_copy(c, &was->control.barrier.neighbours);
-    c->majority.heard = ids_copy(c, &was->control.majority.heard);
-    c->superseded = (struct membership_superseded){ .size = 0 }; /* only reports use it */
+    c->others->absent = c->out.send = c->out.sync = c->out.tcp = c->out.note = c->out.changes =
+        c->packet->message = c->packet->info = (struct membership_list){ 0 };
+    c->barrier->confirmed = ids_copy(c, &was->whole.handle.barrier->confirmed);
+    c->barrier->neighbours = ids_copy(c, &was->whole.handle.barrier->neighbours);
+    c->majority->heard = ids_copy(c, &was->whole.handle.majority->heard);
+    *c->superseded = (struct membership_superseded){ .size = 0 }; /* only reports use it */
     c->consensus = &n->consensus;
-    c->ops = ring_entries_copy(was->control.ops, NULL);
+    c->ops = ring_entries_copy(was->whole.handle.ops, NULL);
     /* No modelled node restarts with records. */
-    if (!c->ops || !membership_rings_init(&c->saved.rings) ||
-        !membership_rings_init(&c->packet.rings)) {
+    if (!c->ops || !membership_rings_init(&c->saved->rings) ||
+        !membership_rings_init(&c->packet->rings)) {
         abort();
     }
     n->made->users++;

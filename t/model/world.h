@@ -6,7 +6,8 @@
  */
 #pragma once
 #include "consensus_model.h"
-#include "membership/membership_impl.h"
+#include "membership/agreement/membership_request.h"
+#include "membership/step/membership_whole.h"
 #include "swim_model.h"
 #include <stdio.h>
 
@@ -44,8 +45,7 @@ struct node {
     unsigned      users;
     bool          runs;
     uint8_t       run;
-    struct membership control; /* owns its lists */
-    struct membership_anti_entropy anti_entropy;
+    struct membership_whole whole; /* owns its lists */
     struct swim   swim;
     struct consensus consensus;
     struct sight *made;              /* the newest view */

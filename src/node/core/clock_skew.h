@@ -4,7 +4,7 @@
  * Versions never go back, so they stay ahead for a while after a fast clock was corrected. The
  * sender's clock therefore decides. If it is at most max_clock_ahead ahead, this node's versions
  * follow and the record is accepted. Otherwise the record counts as a missing replica until
- * membership_clock.c has it read again. Tested in t/scenarios/clocks.py.
+ * membership_clock.h has it read again. Tested in t/scenarios/clocks.py.
  */
 #pragma once
 #include "types/cluster.h"

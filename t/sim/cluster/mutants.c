@@ -1,6 +1,6 @@
 #include "mutants.h"
 #include "cluster/view.h"
-#include "membership/membership_impl.h"
+#include "membership/step/membership_whole.h"
 #include "node/forward/conditional_read.h"
 #include "node/replication/prefix_sync.h"
 #include "node/replication/replica_apply.h"
@@ -207,12 +207,12 @@ void
 __wrap_membership_unreachable_step(struct membership *c, usec_t now)
 {
     if (membership_barrier_is_open(c) && mutant_triggers(MUTANT_HASTY, 1)) {
-        c->barrier.state = BARRIER_PASSED;
+        c->barrier->state = BARRIER_PASSED;
     }
     /* The voters tell all nodes at once. A slow former primary is what the barrier is for. */
     if (run_current && run_current->mutant == MUTANT_HASTY && c->out.view_stale &&
         view_is_serving(c->view) && !cluster_entry_is_serving(membership_self_entry(c))) {
-        c->out.view_next = c->ring.changed_at + 50 * USEC_PER_MSEC;
+        c->out.view_next = c->ring->changed_at + 50 * USEC_PER_MSEC;
     }
     __real_membership_unreachable_step(c, now);
 }

@@ -2,7 +2,7 @@
 #include "../swim/swim_cluster.h"
 #include "base/hash.h"
 #include "cluster/swim_impl.h"
-#include "membership/membership_impl.h"
+#include "membership/step/membership_whole.h"
 #include "settings/write_level.h"
 #include <assert.h>
 #include <stdio.h>
@@ -459,8 +459,8 @@ node_place(struct large_cluster *c, struct membership *m, unsigned running)
         memcpy(op.zone, other->zone, sizeof op.zone);
         (void)ring_entries_merge(m->ops, &op);
     }
-    m->digest = m->ring.view_digest = m->ring.applied_digest = ring_entries_digest(m->ops);
-    m->life.has_met = true;
+    m->digest = m->ring->view_digest = m->ring->applied_digest = ring_entries_digest(m->ops);
+    m->life->has_met = true;
     membership_life_on(m, LIFE_ON_SERVE);
     m->self.ring_ops = ring_entries_count(m->ops);
     m->self.ring_digest = m->digest;
@@ -517,7 +517,7 @@ node_introduce(struct large_cluster *c, struct membership *m, const struct swim_
     need(membership_view_init(m) ? m : NULL);
     m->out.view_stale = true; /* the next view tells the consensus of the members */
     consensus_learn(m->consensus, ring, m->ops, c->now);
-    m->ring.agreed = *ring;
+    m->ring->agreed = *ring;
 }
 
 void

@@ -76,7 +76,7 @@ struct swim_cluster_config {
     struct swim_config swim; /* for every node, except self and seed */
     bool   joining;          /* nodes initially know only the first three */
     bool   codec;
-    /* push/pull as in src/membership/membership_sync.c; false: full states only */
+    /* push/pull as in src/membership/step/membership_sync.h; false: full states only */
     bool   digests;
     bool   own_infos;        /* each node has its own copies of member data */
     bool   check;            /* check invariants after every step; for small clusters */

@@ -2,6 +2,7 @@
  * membership_disk.c - tests that voters with data directories keep their votes through restarts.
  */
 #define NODES 8
+#include "membership/agreement/membership_entries.h"
 #include "effort.h"
 #include "membership_net.h"
 

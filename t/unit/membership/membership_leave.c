@@ -3,7 +3,7 @@
  */
 #include "cluster/view_quorum.h"
 #include "effort.h"
-#include "membership/membership_impl.h"
+#include "membership/step/membership_whole.h"
 #include "membership_net.h"
 
 TestSuite(membership_leave, .init = setup, .fini = teardown);
@@ -40,7 +40,7 @@ Test(membership_leave, node_leaves_only_after_commands_of_the_old_ring_can_have_
         cr_assert_lt(i, 5000);
         pass(MSEC);
     }
-    cr_expect_geq(world.now - world.node[0].control->ring.changed_at, 30 * MSEC);
+    cr_expect_geq(world.now - world.node[0].control->ring->changed_at, 30 * MSEC);
 }
 
 /* A dead node stays in the ring: its keys come back with it, and other keys do not move. */

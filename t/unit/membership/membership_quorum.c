@@ -720,12 +720,12 @@ Test(membership_quorum, handover_counts_although_a_new_view_is_due)
     set(4, "write_level", "quorum");
     start_again(4);
     c = world.node[4].control;
-    for (int i = 0; c->barrier.state != BARRIER_TAKES_OVER; i++) {
+    for (int i = 0; c->barrier->state != BARRIER_TAKES_OVER; i++) {
         cr_assert(lt(int, i, 200000));
         pass(MSEC / 20);
     }
     world.node[4].control->out.view_stale = true;
-    for (int i = 0; c->barrier.state != BARRIER_PASSED; i++) {
+    for (int i = 0; c->barrier->state != BARRIER_PASSED; i++) {
         cr_assert(lt(int, i, 200000));
         pass(MSEC / 20);
     }

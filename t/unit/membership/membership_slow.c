@@ -1,7 +1,8 @@
 /*
  * membership_slow.c - a slow node gives up its keys, as long as the ring can spare it.
  */
-#include "membership/membership_impl.h"
+#include "cluster/slow_judge.h"
+#include "membership/step/membership_whole.h"
 #include "membership_net.h"
 
 TestSuite(membership_slow, .init = setup, .fini = teardown);

@@ -3,7 +3,7 @@
  */
 #include "cluster/quorum_status.h"
 #include "effort.h"
-#include "membership/membership_impl.h"
+#include "membership/step/membership_whole.h"
 #include "membership_net.h"
 
 TestSuite(membership_stopped, .init = setup, .fini = teardown);

@@ -1,7 +1,7 @@
 /*
  * membership_takeover.c - a stop waits for the full nodes that fetch its keys, but not forever.
  */
-#include "membership/membership_impl.h"
+#include "membership/step/membership_whole.h"
 #include "membership_net.h"
 
 TestSuite(membership_takeover, .init = setup, .fini = teardown);

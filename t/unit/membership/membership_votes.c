@@ -1,6 +1,7 @@
 /*
  * membership_votes.c - tests that nodes follow one agreed ring: requests, drafts and new series.
  */
+#include "membership/agreement/membership_request.h"
 #include "membership_net.h"
 
 TestSuite(membership_votes, .init = setup, .fini = teardown);
@@ -14,7 +15,7 @@ ring_of(int i)
 static uint64_t
 draft_of(int i)
 {
-    return world.node[i].control->ring.draft;
+    return world.node[i].control->ring->draft;
 }
 
 /* Checks that all running nodes serve by the agreed ring, and by no draft. */

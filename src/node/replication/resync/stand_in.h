@@ -5,7 +5,7 @@
  * copies. In a filter (store/replica/removals.h) such a note casts doubt on the very version that
  * was evicted, so the returning primary would lose keys that no client has written.
  *
- * A stand-in (membership/membership_stand_in.c) knows better. Every newer record of such a key has
+ * A stand-in (membership/repair/membership_stand_in.h) knows better. Every newer record of such a key has
  * come through this node: as a command, or as the offer of a third node. It notes those keys in a
  * filter (key_filter.h). Doubts about all other keys are false. A third node that brings removals
  * ends that knowledge, because they may stand for writes that this node has never seen. Another

@@ -1,0 +1,164 @@
+#include "membership/decisions/membership_unreachable.h"
+#include "membership/gossip/membership_members.h"
+#include "membership/gossip/membership_send.h"
+#include "membership/knowledge/membership_life.h"
+#include "membership/repair/membership_anti_entropy.h"
+
+/* For the profile "lan"; see membership_scale_up(). */
+#define REPORT_LASTS (2500 * USEC_PER_MSEC)
+#define GIVE_UP_MAX  USEC_PER_SEC /* for the voters to change its entry */
+#define TELL_EVERY   USEC_PER_SEC
+
+/* The latest reports of one peer. Each of its workers sends its own. */
+struct report {
+    node_id from;
+    usec_t until;          /* of any report */
+    usec_t unusable_until; /* of a bad one */
+};
+
+void
+membership_unreachable_tell(struct membership *c, node_id id, bool is_usable)
+{
+    struct gossip_message m = { .kind = GOSSIP_LINK, .id = id, .refused = !is_usable };
+    struct swim_member to;
+
+    /* This also finds a member that was dead when this node first heard of it. */
+    for (size_t i = 1; swim_member_at(c->swim, i, &to); i++) {
+        if (to.info->id == id && member_can(to.info, CAN_RELAYS)) {
+            m.digest = to.info->nonce;
+            membership_send(c, &to.info->addr, &m, 1);
+            return;
+        }
+    }
+}
+
+/* Returns the reports of a peer, or NULL. */
+static struct report *
+report_find(struct membership *c, node_id from)
+{
+    struct report *r = c->unreachable->reports.items;
+
+    for (size_t i = 0; i < c->unreachable->reports.count; i++) {
+        if (r[i].from == from) {
+            return &r[i];
+        }
+    }
+    return NULL;
+}
+
+void
+membership_unreachable_received(struct membership *c, node_id from, const struct gossip_message *m,
+                                usec_t now)
+{
+    struct swim_member sender;
+    struct report *r;
+
+    if (m->id != c->self.id || m->digest != c->self.nonce ||
+        !membership_find_live(c, from, &sender)) {
+        return;
+    }
+    r = report_find(c, from);
+    if (!r && (r = membership_list_add(c, &c->unreachable->reports, sizeof *r)) != NULL) {
+        *r = (struct report){ .from = from };
+    }
+    if (r) {
+        r->until = now + membership_scale_up(c, REPORT_LASTS);
+        r->unusable_until = m->refused ? r->until : r->unusable_until;
+    }
+}
+
+/* Drops the reports that have ended. Returns how many of the others are bad. */
+static size_t
+reports_sweep(struct membership *c, usec_t now)
+{
+    struct report *r = c->unreachable->reports.items;
+    size_t kept = 0, bad = 0;
+
+    for (size_t i = 0; i < c->unreachable->reports.count; i++) {
+        if (now < r[i].until) {
+            bad += now < r[i].unusable_until;
+            r[kept++] = r[i];
+        }
+    }
+    c->unreachable->reports.count = kept;
+    return bad;
+}
+
+/* True soon after a long pause of this process. The reports may be about that pause. */
+static bool
+reports_are_late(struct membership *c, usec_t now)
+{
+    struct membership_unreachable *u = c->unreachable;
+
+    if (u->ran_at != 0 && now - u->ran_at > membership_scale_up(c, REPORT_LASTS)) {
+        u->late_until = now + 2 * membership_scale_up(c, REPORT_LASTS);
+    }
+    u->ran_at = now;
+    return now < u->late_until;
+}
+
+/* Gossip passes on only the death of this node. The peers also need its cause to go on reporting.
+ * all: also tells those that report already. */
+static void
+cause_tell(struct membership *c, bool all, usec_t now)
+{
+    struct gossip_message alive;
+    struct swim_member m;
+
+    c->unreachable->tell_at = now + membership_scale_up(c, TELL_EVERY);
+    (void)swim_state_at(c->swim, 0, &alive);
+    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+        if (m.state < MEMBER_DEAD && member_can(m.info, CAN_RELAYS) &&
+            (all || !report_find(c, m.info->id))) {
+            membership_send(c, &m.info->addr, &alive, 1);
+        }
+    }
+}
+
+static void
+self_return(struct membership *c, usec_t now)
+{
+    membership_life_set_reach(c, UNREACHABLE_NO);
+    c->unreachable->reports.count = 0;
+    c->self.features &= ~(uint64_t)CLUSTER_UNREACHABLE;
+    membership_anti_entropy_request(c, REASON_REACHABLE, now);
+    membership_announce(c, now);
+    (void)membership_note(c, MEMBERSHIP_UNREACHABLE, false);
+}
+
+void
+membership_unreachable_step(struct membership *c, usec_t now)
+{
+    struct membership_unreachable *u = c->unreachable;
+    size_t bad = reports_sweep(c, now);
+    bool are_late = reports_are_late(c, now);
+
+    switch (c->life->reach) {
+    case UNREACHABLE_NO:
+        if (bad > 1 && 2 * bad >= swim_alive(c->swim) && !are_late && c->self.weight > 0 &&
+            c->self.phase != PHASE_JOINING && c->life->stage == STOP_NONE) {
+            membership_life_set_reach(c, UNREACHABLE_GIVES_UP);
+            u->give_up_until = now + membership_scale_up(c, GIVE_UP_MAX);
+            membership_wake_by(c, now + 1);
+            (void)membership_note(c, MEMBERSHIP_UNREACHABLE, true);
+        }
+        break;
+    case UNREACHABLE_GIVES_UP: /* the voters tell only live members of their decision */
+        if (c->self.phase != PHASE_UP || membership_is_due(c, u->give_up_until, now)) {
+            c->self.features |= CLUSTER_UNREACHABLE;
+            membership_announce(c, now);
+            membership_life_set_reach(c, UNREACHABLE_OUT);
+            cause_tell(c, true, now);
+            u->report_until = now + membership_scale_up(c, REPORT_LASTS);
+        }
+        break;
+    case UNREACHABLE_OUT:
+        if (c->life->stage == STOP_NONE && now >= u->report_until && !are_late &&
+            (u->reports.count == 0 || 2 * bad < u->reports.count)) {
+            self_return(c, now);
+        } else if (membership_is_due(c, u->tell_at, now)) {
+            cause_tell(c, false, now);
+        }
+        break;
+    }
+}

@@ -1,0 +1,42 @@
+/*
+ * membership_coverage.h - tracks since when this node or another may have missed writes.
+ *
+ * The views tell the workers those times, and which nodes are behind (resync/repair.h).
+ */
+#pragma once
+#include "membership/shared/membership_outbox.h"
+
+/* A period in which nodes may miss writes. It lasts a moment longer than its cause, because a
+ * report of missed updates may be in flight. */
+struct membership_lapse {
+    bool is_open;
+    usec_t clear_at; /* the last time outside such a period */
+    usec_t cause_at; /* the last time with a cause; 0: before the first step */
+};
+
+struct membership_coverage {
+    bool keeps_deletions; /* a member may come back with old records */
+    struct membership_lapse degraded;  /* a member is away, or this node is not in sync */
+    struct membership_lapse uncovered; /* the same, apart from replaced members */
+    usec_t in_sync_at;                 /* the end of the last of those; 0: none has ended */
+    usec_t informed_until;             /* it has got every flush_all up to this time, */
+    bool informed;                     /* ... or up to now */
+    usec_t grown_at;                   /* struct view */
+    usec_t clustered_at; /* since when it has seeds or members; INT64_MAX: it has neither */
+};
+
+/* It has loaded or discarded the records of its last run. They have all writes up to sure_until.
+ * All members were last present at whole_at, and all but replaced ones at covered_at. */
+void membership_coverage_on_records(struct membership *c, usec_t sure_until, usec_t whole_at,
+                                    usec_t covered_at);
+void membership_coverage_on_entry(struct membership *c, const struct ring_entry *was,
+                                  const struct ring_entry *is, usec_t now);
+/* Makes the GOSSIP_DIGEST for the saved ring. Returns false unless the cluster is degraded. */
+bool membership_coverage_message(const struct membership *c, struct gossip_message *ret);
+/* Tracks whether the cluster is degraded. */
+void membership_coverage_step(struct membership *c, usec_t now);
+/* Marks the nodes that were out while this one served, or have changed since it was last in sync
+ * with them, and sums up what they may lack. */
+void membership_coverage_on_view(const struct membership *c, struct view *v);
+/* Tells the workers of a view, about to replace c->view, since when writes may be missing. */
+void membership_coverage_instruct(const struct membership *c, struct view *v);

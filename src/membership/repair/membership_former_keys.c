@@ -1,0 +1,78 @@
+#include "membership/repair/membership_former_keys.h"
+#include "cluster/view_quorum.h"
+#include "membership/knowledge/membership_saved.h"
+#include "membership/repair/membership_anti_entropy.h"
+#include <string.h>
+
+/* A saved word of groups is a GOSSIP_DIGEST with this plus its index as digest. Release 0.2.0
+ * takes that for a time, and ignores it as too late. */
+#define SAVED_WORD (MEMBERSHIP_CLEAN_STOP - VIEW_QUORUM_WORDS)
+
+bool
+membership_former_keys_read(struct membership *c, const struct gossip_message *m)
+{
+    if (m->digest < SAVED_WORD || m->digest - SAVED_WORD >= VIEW_QUORUM_WORDS) {
+        return false;
+    }
+    c->former_keys->groups[m->digest - SAVED_WORD] |= m->ring_digest;
+    return true;
+}
+
+bool
+membership_former_keys_message(const struct membership *c, unsigned word,
+                               struct gossip_message *ret)
+{
+    *ret = (struct gossip_message){ .kind = GOSSIP_DIGEST,
+                                    .digest = SAVED_WORD + word,
+                                    .ring_digest = c->former_keys->groups[word] };
+    return ret->ring_digest != 0;
+}
+
+void
+membership_former_keys_restore(struct membership *c)
+{
+    c->former_keys->saved = c->saved->view;
+}
+
+/* True if the ring has changed in order, and all members serve. Each has then copied its keys. */
+static bool
+change_is_complete(const struct membership *c, const struct view *v)
+{
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        if (n->state != MEMBER_ALIVE || !n->serving) {
+            return false;
+        }
+    }
+    return v->ring_digest != c->view->ring_digest && view_is_serving(c->view) &&
+           !c->view->minority && !c->view->orphans && !c->anti_entropy->misses_some;
+}
+
+void
+membership_former_keys_on_view(struct membership *c, struct view *v, usec_t now)
+{
+    struct membership_former_keys *s = c->former_keys;
+
+    v->former_since = change_is_complete(c, v) ? now : c->view->former_since;
+    v->has_drained = s->saved && c->saved->has_handed_over &&
+                     (s->saved->self == VIEW_NO_NODE || !s->saved->node[s->saved->self].in_next);
+    if (s->saved && ring_points(v->ring) > 0) {
+        view_quorum_differ(s->groups, v, s->saved);
+    }
+    if (view_is_serving(c->view)) {
+        view_quorum_differ(s->groups, v, c->view);
+    }
+    if (view_is_serving(v) && v->orphans) {
+        view_quorum_add_borrowed(s->groups, v);
+    }
+    memset(v->former, 0, sizeof v->former);
+    if (v->lag == VIEW_LAG_ANY) {
+        memcpy(v->former, s->groups, sizeof v->former);
+        view_quorum_drop_owned(v->former, v);
+    }
+}
+
+void
+membership_former_keys_forget(struct membership *c)
+{
+    *c->former_keys = (struct membership_former_keys){ 0 };
+}

@@ -1,0 +1,25 @@
+#include "membership/shared/membership_outbox.h"
+#include "node/core/node.h"
+#include "store/store_replication.h"
+
+void
+membership_call(struct membership *c, const struct addr *addr)
+{
+    struct addr *a = membership_list_add(c, &c->out.sync, sizeof *a);
+
+    if (a) {
+        *a = *addr;
+    }
+}
+
+usec_t
+membership_clock_wall(const struct membership *c, usec_t now)
+{
+    return c->node ? store_wall(c->node->store, now) : now;
+}
+
+usec_t
+membership_clock_past(const struct membership *c, usec_t time)
+{
+    return c->node ? store_time_of(store_version_at(c->node->store, time)) : time;
+}

@@ -1,0 +1,165 @@
+/*
+ * membership_outbox.h - collects what the parts want sent, logged and timed, and scales their
+ * times.
+ */
+#pragma once
+#include "membership/shared/membership_state.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* minimum interval of events that unauthenticated senders can trigger */
+#define MEMBERSHIP_NOTE_EVERY (10 * USEC_PER_SEC)
+/* minimum interval of push/pulls triggered by a differing ring or key ring */
+#define MEMBERSHIP_DIFFERS_EVERY (20 * USEC_PER_MSEC)
+#define MEMBERSHIP_NEWS_FRESH (2 * USEC_PER_SEC) /* gossip reaches all nodes in this time */
+
+/* Requests a push/pull with that address. */
+void membership_call(struct membership *c, const struct addr *addr);
+/* Returns the time of day at a steady time: for stamps, which other nodes compare. */
+usec_t membership_clock_wall(const struct membership *c, usec_t now);
+/* Returns a time of day that is not after the versions given at a past steady time. */
+usec_t membership_clock_past(const struct membership *c, usec_t time);
+
+static inline bool
+membership_addr_is(const struct addr *a, const struct addr *b)
+{
+    return memcmp(a, b, sizeof *a) == 0;
+}
+
+/* True if the driver calls so late that the process must have been paused. */
+static inline bool
+membership_is_late(const struct membership *c, usec_t now)
+{
+    return c->due != 0 && now - c->due > USEC_PER_SEC;
+}
+
+/* Finds a member. Returns false unless it is alive or suspected. */
+static inline bool
+membership_find_live(const struct membership *c, node_id id, struct swim_member *ret)
+{
+    return swim_member_find(c->swim, id, ret) && ret->state < MEMBER_DEAD;
+}
+
+/* True if a list of node_id has id. */
+static inline bool
+membership_list_has(const struct membership_list *l, node_id id)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        if (((const node_id *)l->items)[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Appends an uninitialized item. Returns NULL if out of memory. */
+static inline void *
+membership_list_add(struct membership *c, struct membership_list *l, size_t size)
+{
+    if (l->count == l->cap) {
+        size_t cap = l->cap ? 2 * l->cap : 8;
+        void *items = realloc(l->items, cap * size);
+
+        if (!items) {
+            metric_add(c->metrics, M_MALLOC_FAILS, 1);
+            return NULL;
+        }
+        l->items = items;
+        l->cap = cap;
+    }
+    return (char *)l->items + size * l->count++;
+}
+
+/* Adds id to a list of node_id, unless it is there. Returns false if out of memory. */
+static inline bool
+membership_list_put(struct membership *c, struct membership_list *l, node_id id)
+{
+    node_id *added = membership_list_has(l, id) ? &id : membership_list_add(c, l, sizeof id);
+
+    if (added) {
+        *added = id;
+    }
+    return added != NULL;
+}
+
+/* Scales a duration of the profile "lan" to this node's gossip_profile. */
+static inline usec_t
+membership_scale(const struct membership *c, usec_t lan)
+{
+    switch ((enum settings_profile)c->settings->cluster.gossip_profile) {
+    case SETTINGS_PROFILE_LAN:
+        return lan;
+    case SETTINGS_PROFILE_WAN:
+        return 5 * lan;
+    case SETTINGS_PROFILE_LOCAL:
+        return 2 * lan / 5;
+    }
+    return lan;
+}
+
+/* The same for a limit that the profile "local" must not shorten: a busy machine would reach it. */
+static inline usec_t
+membership_scale_up(const struct membership *c, usec_t lan)
+{
+    return membership_scale(c, lan) > lan ? membership_scale(c, lan) : lan;
+}
+
+/* The same, and longer in a larger cluster, where gossip takes longer. */
+static inline usec_t
+membership_timeout(const struct membership *c, usec_t lan, size_t members)
+{
+    return membership_scale(c, lan) * (usec_t)(1 + swim_alive(c->swim) / members);
+}
+
+/* Returns the pause after a poll, or a push/pull for a differing ring: 5 ms with 10 members, 0.5 s
+ * from 100. Both their cost and the number of nodes that begin one grow with the cluster. */
+static inline usec_t
+membership_exchange_pause(const struct membership *c)
+{
+    usec_t members = swim_alive(c->swim) < 100 ? (usec_t)swim_alive(c->swim) : 100;
+
+    return 50 * members * members;
+}
+
+static inline void
+membership_wake_by(struct membership *c, usec_t at)
+{
+    if (at < c->out.wake_at) {
+        c->out.wake_at = at;
+    }
+}
+
+/* True if the time has come. Otherwise it asks for a call at that time. */
+static inline bool
+membership_is_due(struct membership *c, usec_t at, usec_t now)
+{
+    if (now < at) {
+        membership_wake_by(c, at);
+    }
+    return now >= at;
+}
+
+/* Appends an event. Returns NULL if out of memory; only the report is lost then. */
+static inline struct membership_event *
+membership_note_add(struct membership *c, enum membership_event_kind kind)
+{
+    struct membership_event *n = membership_list_add(c, &c->out.note, sizeof *n);
+
+    if (n) {
+        *n = (struct membership_event){ .kind = kind };
+    }
+    return n;
+}
+
+/* The same for an event that has no field but "on". Returns false if out of memory. */
+static inline bool
+membership_note(struct membership *c, enum membership_event_kind kind, bool on)
+{
+    struct membership_event *n = membership_note_add(c, kind);
+
+    if (n) {
+        n->on = on;
+    }
+    return n != NULL;
+}
