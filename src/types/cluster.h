@@ -60,7 +60,7 @@ enum cluster_gap {
 #define CLUSTER_IDENTITY     1024u /* CAN_IDENTITY in a hello, which has no level */
 #define CLUSTER_PARTIAL      4096u /* it has been full, so it may lack copies of keys */
 #define CLUSTER_ASKS         0x4000u /* it announces member_info.asks; older nodes drop that */
-/* it counts as dead, because its data links fail (membership/decisions/membership_unreachable.h) */
+/* it counts as dead, because its data links fail (membership_unreachable.h) */
 #define CLUSTER_UNREACHABLE  0x8000u
 #define CLUSTER_RELAYS       0x10000u /* CAN_RELAYS in a hello */
 #define CLUSTER_SLOW         0x40000u /* it is slow: about to hand over, or out of the ring */
@@ -221,7 +221,7 @@ cluster_entry_is_serving(const struct ring_entry *op)
            (op->state == RING_UP || op->state == RING_LEAVING);
 }
 
-/* True if the entry's node has given up its keys for being slow: membership/decisions/membership_slow.h. The
+/* True if the entry's node has given up its keys for being slow: membership_slow.h. The
  * mark is in the proposer, which all releases keep and relay. NULL is allowed. */
 static inline bool
 cluster_entry_is_demoted(const struct ring_entry *op)

@@ -2,7 +2,7 @@
  * vote_file.h - saves a cluster node's votes in the data directory, and confirms each save.
  *
  * Changes of the ring wait for it, so it has its own thread. The file is the bytes of
- * membership/agreement/membership_disk.h and their hash (8 bytes, little-endian). If it cannot be written, it
+ * membership_disk.h and their hash (8 bytes, little-endian). If it cannot be written, it
  * is removed: a node without votes is safe, one with outdated votes is not.
  * The file votes.origin holds its own struct vfs_identity, which no longer fits in a copy.
  *

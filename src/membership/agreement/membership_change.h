@@ -22,11 +22,11 @@ enum change_kind {
 /* A change that is requested, and not in the ring yet. */
 struct membership_change {
     enum change_kind kind;
-    enum ring_state  state;
-    usec_t           first_at, last_at; /* of its requests */
-    usec_t           defend_next;       /* it corrects its entry no earlier */
-    usec_t           told_from;         /* stamp of the entry that began the resync */
-    bool             has_drained;       /* its drain has ended while other nodes still drain */
+    enum ring_state state;
+    usec_t first_at, last_at; /* of its requests */
+    usec_t defend_next;       /* it corrects its entry no earlier */
+    usec_t told_from;         /* stamp of the entry that began the resync */
+    bool has_drained;         /* its drain has ended while other nodes still drain */
 };
 
 /* Notes a request for an entry with that state. repeats: the last one may count as its start. */

@@ -12,11 +12,11 @@
 #include "membership/knowledge/membership_rings.h"
 
 struct membership_disk {
-    struct membership_rings votes;        /* of its last run */
-    bool                    may_resume;   /* they are valid, and not in use yet */
-    uint64_t                given;        /* consensus_status.save, to the driver */
-    uint64_t                unsaved;      /* consensus_status.unsaved, when last checked */
-    usec_t                  note_next;
+    struct membership_rings votes; /* of its last run */
+    bool may_resume;               /* they are valid, and not in use yet */
+    uint64_t given;                /* consensus_status.save, to the driver */
+    uint64_t unsaved;              /* consensus_status.unsaved, when last checked */
+    usec_t note_next;
 };
 
 /* Go on with the saved votes if they are of the cluster of that ring, or give them up. Call one

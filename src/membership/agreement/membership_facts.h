@@ -16,8 +16,8 @@
 #include "membership/knowledge/membership_rings.h"
 
 struct membership_facts {
-    usec_t           votes_again; /* it has given up the votes until then; 0: it has not */
-    usec_t           tell_next;
+    usec_t votes_again; /* it has given up the votes until then; 0: it has not */
+    usec_t tell_next;
 };
 
 /* Merges an entry, and gossips it if it is new. */

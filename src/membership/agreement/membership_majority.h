@@ -19,13 +19,13 @@
 enum majority_state { MAJORITY_YES, MAJORITY_POLLING, MAJORITY_NO };
 
 struct membership_majority {
-    enum majority_state    state;
-    bool                   is_noted; /* a minority, in the log and the metric */
-    bool                   has_leases; /* see membership_majority_allows_leases() */
-    usec_t                 poll_since, polled_at, poll_next;
-    struct membership_list heard;       /* node_id: since the last suspicion */
-    usec_t                 skips_until; /* its views skip dead nodes, and it deposes none */
-    uint64_t               skipped;     /* digest of those nodes */
+    enum majority_state state;
+    bool is_noted;   /* a minority, in the log and the metric */
+    bool has_leases; /* see membership_majority_allows_leases() */
+    usec_t poll_since, polled_at, poll_next;
+    struct membership_list heard; /* node_id: since the last suspicion */
+    usec_t skips_until;           /* its views skip dead nodes, and it deposes none */
+    uint64_t skipped;             /* digest of those nodes */
 };
 
 /* True once this node has reached most nodes, or has had a lease, while there are quorum keys. */

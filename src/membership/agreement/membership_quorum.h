@@ -13,19 +13,19 @@
 #include "membership/shared/membership_outbox.h"
 
 struct membership_quorum {
-    bool                   tracks;     /* the groups of keys: a member has had some at quorum */
-    usec_t                 members_next;
-    usec_t                 lapsed_at;  /* since when it lacks a lease; 0: it has one */
-    usec_t                 pending_at; /* since when commands may be waiting; 0: none is */
-    usec_t                 compared_at; /* when its takeover last waited for a comparison */
-    usec_t                 step;       /* of the time of day, at its last question */
-    usec_t                 lease_until; /* as the workers know it */
-    uint64_t               doubts, doubt_view; /* their number, and the first view with it */
-    uint64_t               version;    /* another node's clock, to follow; 0: none */
-    usec_t                 version_at;
-    bool                   holds_ring; /* absent nodes have the only records of quorum keys */
-    bool                   noted_lack, noted_hold;
-    struct vote_ring       noted_ring;
+    bool tracks; /* the groups of keys: a member has had some at quorum */
+    usec_t members_next;
+    usec_t lapsed_at;            /* since when it lacks a lease; 0: it has one */
+    usec_t pending_at;           /* since when commands may be waiting; 0: none is */
+    usec_t compared_at;          /* when its takeover last waited for a comparison */
+    usec_t step;                 /* of the time of day, at its last question */
+    usec_t lease_until;          /* as the workers know it */
+    uint64_t doubts, doubt_view; /* their number, and the first view with it */
+    uint64_t version;            /* another node's clock, to follow; 0: none */
+    usec_t version_at;
+    bool holds_ring; /* absent nodes have the only records of quorum keys */
+    bool noted_lack, noted_hold;
+    struct vote_ring noted_ring;
 };
 
 /* Follows the version clock of a vote's sender. */

@@ -13,9 +13,9 @@
 
 struct membership_votes {
     struct ring_changes request; /* open */
-    usec_t              request_at;
-    usec_t              stalled_at; /* since when live voters owe it a decision; 0: they do not */
-    usec_t              now;     /* of the current call */
+    usec_t request_at;
+    usec_t stalled_at; /* since when live voters owe it a decision; 0: they do not */
+    usec_t now;        /* of the current call */
 };
 
 /* True if a cluster with these entries is so new that its nodes may be members of a saved ring that

@@ -18,13 +18,13 @@
 #include "membership/shared/membership_outbox.h"
 
 struct membership_config_state {
-    struct cluster_config asked;     /* by this node's settings, */
-    uint64_t              changes;   /* ... as of this node_config.changes */
-    usec_t                asked_at;  /* the last of those; 0: none */
-    struct cluster_config in_force;  /* by the latest view, the saved ring or the settings */
-    struct cluster_config heard;     /* in force on another node */
-    struct agreement      agreement; /* of the latest view */
-    bool                  needs_leases; /* its target has keys at level quorum */
+    struct cluster_config asked;    /* by this node's settings, */
+    uint64_t changes;               /* ... as of this node_config.changes */
+    usec_t asked_at;                /* the last of those; 0: none */
+    struct cluster_config in_force; /* by the latest view, the saved ring or the settings */
+    struct cluster_config heard;    /* in force on another node */
+    struct agreement agreement;     /* of the latest view */
+    bool needs_leases;              /* its target has keys at level quorum */
 };
 
 void membership_config_init(struct membership *c);

@@ -12,10 +12,10 @@
 #include "membership/knowledge/membership_stopped.h"
 
 /* For the profile "lan"; see membership_scale(). */
-#define FORGET_EVERY   USEC_PER_SEC       /* between checks for dead members to remove */
-#define FORGET_SPREAD  (4 * USEC_PER_SEC) /* random extra delay on all nodes but one */
-#define RESYNC_EVERY   (3 * USEC_PER_SEC) /* between checks for missed broadcasts */
-#define TAKEOVER_WAIT  (USEC_PER_SEC / 2) /* of a failover, for a node that has the only copies */
+#define FORGET_EVERY  USEC_PER_SEC       /* between checks for dead members to remove */
+#define FORGET_SPREAD (4 * USEC_PER_SEC) /* random extra delay on all nodes but one */
+#define RESYNC_EVERY  (3 * USEC_PER_SEC) /* between checks for missed broadcasts */
+#define TAKEOVER_WAIT (USEC_PER_SEC / 2) /* of a failover, for a node that has the only copies */
 
 /* -- failover ---------------------------------------------------------------------------------- */
 

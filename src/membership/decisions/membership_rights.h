@@ -8,12 +8,12 @@
 #include "membership/shared/membership_outbox.h"
 
 struct membership_rights {
-    struct rights_news heard;  /* by the last push/pull that had other texts */
-    uint32_t           digest; /* of those of the latest view */
-    const char        *operators; /* as announced */
-    bool               may_differ; /* from the digest of a member */
-    unsigned           called; /* index in the view */
-    usec_t             call_at;
+    struct rights_news heard; /* by the last push/pull that had other texts */
+    uint32_t digest;          /* of those of the latest view */
+    const char *operators;    /* as announced */
+    bool may_differ;          /* from the digest of a member */
+    unsigned called;          /* index in the view */
+    usec_t call_at;
 };
 
 /* Takes the GOSSIP_RIGHTS of a state. */

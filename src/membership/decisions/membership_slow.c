@@ -149,7 +149,7 @@ demotion_is_due(const struct membership *c, usec_t now)
 {
     const struct ring_entry *own =
         c->work.slow == SLOW_JUDGE_SLOW || c->work.device != CLUSTER_DEVICE_OK ? entry_of_run(c)
-                                                                                  : NULL;
+                                                                               : NULL;
     bool is_calm;
 
     if (!own || own->weight == 0 || c->slow->is_demoted || c->life->stage != STOP_NONE ||

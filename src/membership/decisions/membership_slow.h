@@ -21,15 +21,15 @@
 #include "node/core/slow_nodes.h"
 
 struct membership_slow {
-    bool                    is_for_device; /* its device has had a fault during this demotion */
-    bool                    is_demoted;  /* at the last step: by its entry, or it has none */
-    bool                    is_needed;   /* it returns, or has returned, before its pause is over */
-    usec_t                  pause;       /* of the last demotion; it counts from slow_at */
-    usec_t                  slow_at;     /* when it last seemed slow */
-    usec_t                  worked_at;   /* when its device last did not fail */
-    usec_t                  returned_at; /* 0: never */
-    usec_t                  replaced_at, replaced_since; /* the last and first stall of a series */
-    node_id                 noted[SLOW_NODES_MAX]; /* the slow peers that it has reported */
+    bool is_for_device;                 /* its device has had a fault during this demotion */
+    bool is_demoted;                    /* at the last step: by its entry, or it has none */
+    bool is_needed;                     /* it returns, or has returned, before its pause is over */
+    usec_t pause;                       /* of the last demotion; it counts from slow_at */
+    usec_t slow_at;                     /* when it last seemed slow */
+    usec_t worked_at;                   /* when its device last did not fail */
+    usec_t returned_at;                 /* 0: never */
+    usec_t replaced_at, replaced_since; /* the last and first stall of a series */
+    node_id noted[SLOW_NODES_MAX];      /* the slow peers that it has reported */
 };
 
 /* Reports slow peers, and demotes this node if that is due. Returns true if it has requested so. */

@@ -11,9 +11,9 @@
 #include "membership/shared/membership_outbox.h"
 
 struct membership_takeover {
-    usec_t   began;    /* the stop or demotion */
-    uint64_t earlier;  /* membership_progress.taken_over when it began */
-    bool     is_given_up;
+    usec_t began;     /* the stop or demotion */
+    uint64_t earlier; /* membership_progress.taken_over when it began */
+    bool is_given_up;
 };
 
 /* Call when a stop or demotion begins, before it is announced. */

@@ -28,20 +28,20 @@ enum barrier_ask {
 #define MEMBERSHIP_ASKERS_MAX 64u /* further nodes have to repeat their request */
 
 struct membership_barrier {
-    enum barrier_state     state;
-    enum barrier_ask       ask;
-    node_id                cause;  /* the node of the ring entry that has begun it */
-    uint32_t               seq;
-    usec_t                 since, ask_at;
-    unsigned               tries;  /* rounds of requests for this ring */
-    uint64_t               digest; /* of the ring to confirm */
+    enum barrier_state state;
+    enum barrier_ask ask;
+    node_id cause; /* the node of the ring entry that has begun it */
+    uint32_t seq;
+    usec_t since, ask_at;
+    unsigned tries;                               /* rounds of requests for this ring */
+    uint64_t digest;                              /* of the ring to confirm */
     struct membership_list neighbours, confirmed; /* node_id */
     /* The pending request of other nodes. */
-    struct gossip_message  question;
-    struct addr            questioner;                   /* port 0: there is none */
-    struct addr            asker[MEMBERSHIP_ASKERS_MAX]; /* earlier senders of the same request */
-    unsigned               asker_count;
-    usec_t                 call_next; /* the next push/pull with one that has another ring */
+    struct gossip_message question;
+    struct addr questioner;                   /* port 0: there is none */
+    struct addr asker[MEMBERSHIP_ASKERS_MAX]; /* earlier senders of the same request */
+    unsigned asker_count;
+    usec_t call_next; /* the next push/pull with one that has another ring */
 };
 
 struct membership_barrier_end {

@@ -15,17 +15,17 @@
 
 /* A member with a clock skew above max_clock_ahead. */
 struct membership_skew {
-    node_id id;      /* 0: the slot is free */
-    usec_t  ahead;   /* its time of day minus this node's */
-    bool    refuses; /* it has refused replicated records */
-    usec_t  send_next, warn_next;
+    node_id id;   /* 0: the slot is free */
+    usec_t ahead; /* its time of day minus this node's */
+    bool refuses; /* it has refused replicated records */
+    usec_t send_next, warn_next;
 };
 
 struct membership_clock {
     struct membership_skew skew[MEMBERSHIP_SKEWS_MAX];
-    node_id                slowest;    /* the member of clock_skew.lag */
-    usec_t                 refused_at; /* the last refusal that was seen */
-    usec_t                 repair_next, warn_next;
+    node_id slowest;   /* the member of clock_skew.lag */
+    usec_t refused_at; /* the last refusal that was seen */
+    usec_t repair_next, warn_next;
 };
 
 void membership_clock_received(struct membership *c, node_id from, const struct gossip_message *m,

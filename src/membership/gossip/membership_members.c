@@ -5,12 +5,18 @@
 #include <string.h>
 
 static const enum metric change_metric[] = {
-    [SWIM_JOINED] = M_CLUSTER_JOINED,       [SWIM_CHANGED] = METRICS,
-    [SWIM_SUSPECTED] = M_CLUSTER_SUSPECTED, [SWIM_REFUTED] = M_CLUSTER_REFUTED,
-    [SWIM_DIED] = M_CLUSTER_DIED,           [SWIM_RETURNED] = M_CLUSTER_RETURNED,
-    [SWIM_LEFT] = M_CLUSTER_LEFT,           [SWIM_FORGOTTEN] = METRICS,
-    [SWIM_SELF_REFUTED] = M_CLUSTER_ACCUSED,     [SWIM_CONFLICT] = M_CLUSTER_CONFLICTS,
-    [SWIM_REFUSED] = M_CLUSTER_REFUSED,     [SWIM_REPORTED] = METRICS,
+    [SWIM_JOINED] = M_CLUSTER_JOINED,
+    [SWIM_CHANGED] = METRICS,
+    [SWIM_SUSPECTED] = M_CLUSTER_SUSPECTED,
+    [SWIM_REFUTED] = M_CLUSTER_REFUTED,
+    [SWIM_DIED] = M_CLUSTER_DIED,
+    [SWIM_RETURNED] = M_CLUSTER_RETURNED,
+    [SWIM_LEFT] = M_CLUSTER_LEFT,
+    [SWIM_FORGOTTEN] = METRICS,
+    [SWIM_SELF_REFUTED] = M_CLUSTER_ACCUSED,
+    [SWIM_CONFLICT] = M_CLUSTER_CONFLICTS,
+    [SWIM_REFUSED] = M_CLUSTER_REFUSED,
+    [SWIM_REPORTED] = METRICS,
 };
 
 /* True if the member differs from the view in a field that workers use. */
@@ -20,15 +26,14 @@ view_cares(const struct membership *c, const struct member_info *m)
     uint16_t i = view_find(c->view, m->id);
     const struct member_info *old = i == VIEW_NO_NODE ? NULL : &c->view->node[i].info;
 
-    return !old || memcmp(&old->addr, &m->addr, sizeof m->addr) != 0 ||
-           old->nonce != m->nonce || old->client_port != m->client_port ||
-           old->weight != m->weight || old->workers != m->workers || old->phase != m->phase ||
+    return !old || memcmp(&old->addr, &m->addr, sizeof m->addr) != 0 || old->nonce != m->nonce ||
+           old->client_port != m->client_port || old->weight != m->weight ||
+           old->workers != m->workers || old->phase != m->phase ||
            old->version_max != m->version_max || old->features != m->features ||
            old->keys != m->keys || old->voter_run != m->voter_run || old->search != m->search ||
            cluster_config_diff(&old->asks, &m->asks) != 0 || old->unsaved != m->unsaved ||
-           old->rights != m->rights || old->operators != m->operators ||
-           old->guards != m->guards || old->first_run != m->first_run ||
-           (c->view->is_reshaping && old->ready != m->ready) ||
+           old->rights != m->rights || old->operators != m->operators || old->guards != m->guards ||
+           old->first_run != m->first_run || (c->view->is_reshaping && old->ready != m->ready) ||
            strcmp(old->host, m->host) != 0 || strcmp(old->zone, m->zone) != 0 ||
            strcmp(old->name, m->name) != 0 || strcmp(old->release, m->release) != 0;
 }
@@ -37,9 +42,9 @@ view_cares(const struct membership *c, const struct member_info *m)
 static bool
 change_is_noted(struct membership *c, const struct swim_change *ch, bool matters, usec_t now)
 {
-    usec_t *next = ch->kind == SWIM_SELF_REFUTED   ? &c->members->accused_next
-                   : ch->kind == SWIM_REFUSED ? &c->members->refused_next
-                                              : NULL;
+    usec_t *next = ch->kind == SWIM_SELF_REFUTED ? &c->members->accused_next
+                   : ch->kind == SWIM_REFUSED    ? &c->members->refused_next
+                                                 : NULL;
 
     if (next && now < *next) {
         return false;

@@ -82,8 +82,8 @@ packet_end(struct membership *c, const struct addr *addr, size_t len, uint64_t k
 }
 
 void
-membership_send(struct membership *c, const struct addr *to,
-                const struct gossip_message *message, size_t count)
+membership_send(struct membership *c, const struct addr *to, const struct gossip_message *message,
+                size_t count)
 {
     struct swim_send s = { .addr = *to, .message = message, .count = count };
 

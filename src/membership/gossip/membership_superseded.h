@@ -17,9 +17,9 @@
 
 struct membership_superseded {
     struct membership_list deaths; /* struct death, sorted by id */
-    uint32_t               size;   /* the former size for the next death; 0: not known yet */
-    uint32_t               grown;  /* the latest size, which may not have lasted yet */
-    usec_t                 since, grown_at;
+    uint32_t size;                 /* the former size for the next death; 0: not known yet */
+    uint32_t grown;                /* the latest size, which may not have lasted yet */
+    usec_t since, grown_at;
 };
 
 /* Makes the GOSSIP_FORMER_SIZE of a member. Returns false if it has none. */

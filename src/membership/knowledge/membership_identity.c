@@ -25,7 +25,7 @@ cluster_of(const struct membership *c)
         return c->saved->rings.vote.ring.cluster;
     }
     return c->ring->uses_facts ? c->ring->replaced.cluster
-                           : consensus_status(c->consensus)->ring.cluster;
+                               : consensus_status(c->consensus)->ring.cluster;
 }
 
 static uint64_t
@@ -277,8 +277,8 @@ caller_is_early(const struct membership *c, node_id id, const struct sender *s)
 {
     uint64_t saved = c->saved->rings.vote.ring.cluster;
 
-    return ring_entries_count(c->ops) == 0 && saved != 0 && s->rank == 1 &&
-           s->cluster != saved && !s->shares_run &&
+    return ring_entries_count(c->ops) == 0 && saved != 0 && s->rank == 1 && s->cluster != saved &&
+           !s->shares_run &&
            (!ring_entries_find(c->saved->rings.used, id) || c->saved->rings.vote.ring.rank == 1);
 }
 

@@ -39,8 +39,8 @@ enum membership_way {
 
 /* Where a packet comes from. */
 struct membership_source {
-    enum membership_way        way;
-    bool                       is_reply; /* to a push/pull of this node */
+    enum membership_way way;
+    bool is_reply; /* to a push/pull of this node */
     const struct addr *addr;
     uint64_t key; /* id of the key that has decrypted a datagram; 0: none */
 };
@@ -57,8 +57,7 @@ struct membership_caller {
 /* Returns the identity for the header of a packet. */
 uint32_t membership_identity(const struct membership *c);
 /* Describes the resolved seeds in c->self. Returns true if that has changed. */
-bool membership_identity_set_seeds(struct membership *c, const struct addr *addr,
-                                   size_t count);
+bool membership_identity_set_seeds(struct membership *c, const struct addr *addr, size_t count);
 /* Return false for a stranger, and report it. */
 bool membership_identity_admits_datagram(struct membership *c, const struct gossip_codec_header *h);
 bool membership_identity_admits_state(struct membership *c, const struct membership_caller *caller,

@@ -19,9 +19,10 @@ static const struct {
     enum life_state next[LIFE_EVENTS];
 } states[] = {
 #define LIFE(state, phase, stage, down, serve, announce, keep, drain)                              \
-    [LIFE_##state] = { PHASE_##phase,                                                              \
-                       STOP_##stage,                                                               \
-                       { LIFE_##down, LIFE_##serve, LIFE_##announce, LIFE_##keep, LIFE_##drain } },
+    [LIFE_##                                                                                       \
+        state] = { PHASE_##phase,                                                                  \
+                   STOP_##stage,                                                                   \
+                   { LIFE_##down, LIFE_##serve, LIFE_##announce, LIFE_##keep, LIFE_##drain } },
 #include "membership/knowledge/membership_life.def"
 #undef LIFE
 };

@@ -5,8 +5,8 @@
 /* A node of the ring that is unknown to gossip. */
 struct absent {
     node_id id;
-    usec_t  since;
-    bool    seen; /* since the last membership_others_sweep() */
+    usec_t since;
+    bool seen; /* since the last membership_others_sweep() */
 };
 
 /* True if the entry is of a running process of another node. */

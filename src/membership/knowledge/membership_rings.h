@@ -8,8 +8,8 @@
 
 /* The rings in a packet, or in the saved ring. */
 struct membership_rings {
-    bool                 has_vote;
-    struct vote_message  vote;  /* zero if there is none */
+    bool has_vote;
+    struct vote_message vote;   /* zero if there is none */
     struct ring_entries *used;  /* its GOSSIP_RING messages */
     struct ring_entries *voted; /* its GOSSIP_VOTED messages */
 };

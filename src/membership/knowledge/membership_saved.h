@@ -7,13 +7,13 @@
 #include "membership/knowledge/membership_rings.h"
 
 /* The digest of the GOSSIP_DIGEST that marks a clean stop in a saved ring. */
-#define MEMBERSHIP_CLEAN_STOP UINT64_MAX
+#define MEMBERSHIP_CLEAN_STOP  UINT64_MAX
 /* The same for a ring that was saved before this node had repaired the nodes that were behind. The
  * digests in between are those of membership_former_keys.h. */
 #define MEMBERSHIP_OWES_REPAIR (MEMBERSHIP_CLEAN_STOP - VIEW_QUORUM_WORDS - 1)
 #define MEMBERSHIP_HAD_ALL     (MEMBERSHIP_OWES_REPAIR - 1) /* node.had_all_until follows */
 #define MEMBERSHIP_DELIVERED   (MEMBERSHIP_OWES_REPAIR - 2) /* node.delivered_until follows */
-#define MEMBERSHIP_HANDED_OVER (MEMBERSHIP_OWES_REPAIR - 3) /* membership_leave_has_handed_over() */
+#define MEMBERSHIP_HANDED_OVER (MEMBERSHIP_OWES_REPAIR - 3) /* it had handed its writes over */
 #define MEMBERSHIP_FIRST_RUN   (MEMBERSHIP_OWES_REPAIR - 4) /* ~member_info.first_run follows */
 #define MEMBERSHIP_SEEDS       (MEMBERSHIP_OWES_REPAIR - 5) /* ~cluster_member_seeds() follows */
 

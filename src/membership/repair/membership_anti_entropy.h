@@ -22,12 +22,12 @@ struct membership_anti_entropy {
     bool caught_up;         /* the barrier after the resync has begun; it drains writes in flight */
     bool owns_orphans;      /* only a resyncing node may have some of its keys */
     /* The records. */
-    bool unverified;      /* the store has such records */
-    bool has_skipped;     /* in this round, some had no serving owner to be offered to */
-    bool has_judged;      /* all those of its last run above level one have had a verdict */
-    bool was_away;        /* they may predate the time when this node began to serve */
-    bool had_gap;         /* they may predate missed updates */
-    bool merges;          /* it has met another cluster, and is not in sync with it yet */
+    bool unverified;  /* the store has such records */
+    bool has_skipped; /* in this round, some had no serving owner to be offered to */
+    bool has_judged;  /* all those of its last run above level one have had a verdict */
+    bool was_away;    /* they may predate the time when this node began to serve */
+    bool had_gap;     /* they may predate missed updates */
+    bool merges;      /* it has met another cluster, and is not in sync with it yet */
     /* Packets from other nodes. */
     usec_t heard;                /* time of the last one */
     usec_t silence, silence_end; /* the last long period without any */

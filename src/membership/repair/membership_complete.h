@@ -13,11 +13,11 @@
 
 /* The last time at which this node had all writes of quorum keys. */
 struct membership_complete {
-    struct view *view;  /* of that time; NULL: there was none */
-    usec_t       until;
-    bool         ring_has_changed;
-    uint64_t     came_from; /* vote_ring.cluster of the records that it has yet to offer, if that is
-                               another cluster; else 0 */
+    struct view *view; /* of that time; NULL: there was none */
+    usec_t until;
+    bool ring_has_changed;
+    uint64_t came_from; /* vote_ring.cluster of the records that it has yet to offer, if that is
+                           another cluster; else 0 */
 };
 
 /* The last run was complete up to this time, in the saved ring. */

@@ -15,7 +15,7 @@ struct membership_lapse {
 };
 
 struct membership_coverage {
-    bool keeps_deletions; /* a member may come back with old records */
+    bool keeps_deletions;              /* a member may come back with old records */
     struct membership_lapse degraded;  /* a member is away, or this node is not in sync */
     struct membership_lapse uncovered; /* the same, apart from replaced members */
     usec_t in_sync_at;                 /* the end of the last of those; 0: none has ended */

@@ -14,7 +14,7 @@
 
 struct membership_former_keys {
     const struct view *saved; /* restore.view, until it is in sync */
-    uint64_t     groups[VIEW_QUORUM_WORDS];
+    uint64_t groups[VIEW_QUORUM_WORDS];
 };
 
 /* Takes a GOSSIP_DIGEST of the saved ring. Returns false if it is of another kind. */

@@ -98,9 +98,9 @@ unchanged_mark(const struct membership *c, struct view *v)
     for (struct view_node *n = v->node; n < v->node + v->count; n++) {
         uint16_t at = view_find(c->view, n->info.id);
 
-        n->complete_as = at == VIEW_NO_NODE        ? 0
+        n->complete_as = at == VIEW_NO_NODE         ? 0
                          : c->stand_in->is_complete ? node_digest(c->view, &c->view->node[at])
-                                                   : c->view->node[at].complete_as;
+                                                    : c->view->node[at].complete_as;
         n->is_unchanged = n->place == RING_UP && n->complete_as == node_digest(v, n);
         n->has_served =
             at != VIEW_NO_NODE && n->serving &&

@@ -10,8 +10,8 @@
 #include "membership/shared/membership_outbox.h"
 
 struct membership_stand_in {
-    uint32_t last_ring;   /* view->complete_ring */
-    bool     is_complete; /* that is the ring of the latest view, and it still is complete */
+    uint32_t last_ring; /* view->complete_ring */
+    bool is_complete;   /* that is the ring of the latest view, and it still is complete */
 };
 
 /* Takes the name of the last complete ring of the last run; 0: none. */

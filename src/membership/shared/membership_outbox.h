@@ -9,10 +9,10 @@
 #include <string.h>
 
 /* minimum interval of events that unauthenticated senders can trigger */
-#define MEMBERSHIP_NOTE_EVERY (10 * USEC_PER_SEC)
+#define MEMBERSHIP_NOTE_EVERY    (10 * USEC_PER_SEC)
 /* minimum interval of push/pulls triggered by a differing ring or key ring */
 #define MEMBERSHIP_DIFFERS_EVERY (20 * USEC_PER_MSEC)
-#define MEMBERSHIP_NEWS_FRESH (2 * USEC_PER_SEC) /* gossip reaches all nodes in this time */
+#define MEMBERSHIP_NEWS_FRESH    (2 * USEC_PER_SEC) /* gossip reaches all nodes in this time */
 
 /* Requests a push/pull with that address. */
 void membership_call(struct membership *c, const struct addr *addr);

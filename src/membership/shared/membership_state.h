@@ -22,7 +22,7 @@
 
 /* A growable array of any element type. */
 struct membership_list {
-    void  *items;
+    void *items;
     size_t count, cap;
 };
 
@@ -38,14 +38,14 @@ struct membership_outbox {
     usec_t wake_at;              /* of all timers except swim's */
     /* Kept until a step has acted on it. */
     struct membership_list changes; /* struct swim_change: for the parts that act on them */
-    bool view_stale;    /* a new view is needed, */
-    usec_t view_next;   /* ... at this time or later, */
-    usec_t view_soon;   /* ... or at this one after a member has died */
-    bool view_given;    /* the driver owns the latest view */
-    bool members_moved; /* the gauges need an update */
-    bool tell_ready;    /* self.ready or self.first_run has to be announced */
-    bool keys_new;      /* the driver has not seen the key ring yet */
-    bool keys_told;     /* the others know whether this node has saved it */
+    bool view_stale;                /* a new view is needed, */
+    usec_t view_next;               /* ... at this time or later, */
+    usec_t view_soon;               /* ... or at this one after a member has died */
+    bool view_given;                /* the driver owns the latest view */
+    bool members_moved;             /* the gauges need an update */
+    bool tell_ready;                /* self.ready or self.first_run has to be announced */
+    bool keys_new;                  /* the driver has not seen the key ring yet */
+    bool keys_told;                 /* the others know whether this node has saved it */
     /* Of all packets. */
     uint64_t sequence;   /* of the one that was sent last */
     usec_t differs_next; /* see MEMBERSHIP_DIFFERS_EVERY */

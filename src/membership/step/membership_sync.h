@@ -12,11 +12,11 @@
 /* Push/pull; see membership_sync.h. */
 struct membership_sync {
     struct addr asked[MEMBERSHIP_ASKED_MAX]; /* were sent only a digest; port 0: none */
-    unsigned            asked_next;                  /* to be overwritten */
-    struct addr tell;       /* gets the full state next time; port 0: none */
-    bool                has_digest; /* the last state had these, and awaits its reply: */
-    uint64_t            digest, ring_digest;
-    bool                is_refused; /* its sender is a stranger */
+    unsigned asked_next;                     /* to be overwritten */
+    struct addr tell;                        /* gets the full state next time; port 0: none */
+    bool has_digest;                         /* the last state had these, and awaits its reply: */
+    uint64_t digest, ring_digest;
+    bool is_refused; /* its sender is a stranger */
 };
 
 /* Resets the exchange, before reading a state or after answering it. */

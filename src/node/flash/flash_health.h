@@ -3,8 +3,8 @@
  *
  * The flash thread reads from the device once a second, because a replica may have no other reads.
  * It also verifies one directory then.
- * The state goes to membership, which demotes the node (membership/decisions/membership_slow.h), and to
- * "in sync". flash_latency.h decides what is slow.
+ * The state goes to membership, which demotes the node (membership/decisions/membership_slow.h),
+ * and to "in sync". flash_latency.h decides what is slow.
  *
  * Tested in t/unit/node/flash/flash_cluster.c and t/sim/promises.c.
  */

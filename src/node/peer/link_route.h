@@ -14,7 +14,8 @@
  * earlier ones of the same remote worker, and their frames cannot follow those of the new one.
  *
  * If no route brings an answer from a live peer, the link reports that for
- * membership/decisions/membership_unreachable.h. It does the same if the peer's pongs have PEER_CUT_OFF.
+ * membership/decisions/membership_unreachable.h. It does the same if the peer's pongs have
+ * PEER_CUT_OFF.
  *
  * All calls: the worker's thread. Tested in t/unit/node/peer/link_route.c and t/scenarios/links.py.
  */

@@ -659,8 +659,8 @@ Test(membership_stopped, nodes_that_stopped_together_wait_for_all_and_no_longer_
             start((empty + k) % 4);
             seeds((empty + k) % 4, 0, 1);
             pass(5 * SEC);
-            cr_expect(eq(int, world.node[1].control && serving(1), k == 3),
-                      "%d nodes, from node %d", k + 1, empty);
+            cr_expect(eq(int, world.node[1].control &&serving(1), k == 3), "%d nodes, from node %d",
+                      k + 1, empty);
         }
         agree(4, 4);
         teardown();

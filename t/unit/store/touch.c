@@ -3,8 +3,8 @@
  */
 #include "engine.h"
 #include "store/store_impl.h"
-#include "store/touch_rank.h"
 #include "store/store_replication.h"
+#include "store/touch_rank.h"
 
 #define DAY (24 * 3600)
 

@@ -5,8 +5,9 @@
  *
  * It also takes over before a stop. A primary that announces its stop lists the keys for which this
  * node is next, hottest first. This node fetches those that are worth more than what they evict,
- * and then reports that it is done. The stop waits for that: membership/decisions/membership_takeover.h.
- * A primary that drains lists no keys: view_inherits_at().
+ * and then reports that it is done. The stop waits for that:
+ * membership/decisions/membership_takeover.h. A primary that drains lists no keys:
+ * view_inherits_at().
  *
  * A reply counts only under the view of its request. All calls: the worker's thread.
  * Tested in t/unit/node/replication/copies/full_cluster.c.

@@ -5,11 +5,11 @@
  * copies. In a filter (store/replica/removals.h) such a note casts doubt on the very version that
  * was evicted, so the returning primary would lose keys that no client has written.
  *
- * A stand-in (membership/repair/membership_stand_in.h) knows better. Every newer record of such a key has
- * come through this node: as a command, or as the offer of a third node. It notes those keys in a
- * filter (key_filter.h). Doubts about all other keys are false. A third node that brings removals
- * ends that knowledge, because they may stand for writes that this node has never seen. Another
- * stand-in of the same node has no such writes, unless its own replication has failed.
+ * A stand-in (membership/repair/membership_stand_in.h) knows better. Every newer record of such a
+ * key has come through this node: as a command, or as the offer of a third node. It notes those
+ * keys in a filter (key_filter.h). Doubts about all other keys are false. A third node that brings
+ * removals ends that knowledge, because they may stand for writes that this node has never seen.
+ * Another stand-in of the same node has no such writes, unless its own replication has failed.
  *
  * All calls: a worker's thread, with a view. Tested in t/unit/node/replication/resync/stand_in.c.
  */
