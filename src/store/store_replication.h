@@ -58,7 +58,7 @@ struct store_record {
     uint8_t frequency; /* reads so far, 0..3: only a hint for eviction */
     uint8_t standing;  /* enum store_standing; a scan reports STORE_SPARE or STORE_WRITTEN */
     bool is_bulk;      /* it comes with many others, and has not just been written or read */
-    bool is_dated;     /* with is_bulk: its version tells its age, see copy_role_is_dated() */
+    bool is_dated;     /* with is_bulk: its version tells its age, see arrival_set_policy() */
     bool is_new;       /* it is in the window of eviction, by a scan or by its primary */
     /* Its primary is of a release that takes no touch from an offer, so an unverified record of the
      * same version gives way. */

@@ -401,7 +401,7 @@ serve_records(struct client *d, const struct peer_frame *f, struct slice body)
         atomic_fetch_or(&w->node->gap, f->flags & PEER_COMPARE ? GAP_COMPARE : GAP_MISSED);
         request_dedup_miss_all(w->node->requests, w->now);
     }
-    switch (replica_apply_records(w, in, f, body, true, &refused)) {
+    switch (replica_apply_records(w, in, f, body, ARRIVAL_WRITE, &refused)) {
     case REPLICA_APPLY_DONE:
         serve_merged(d, f->id, refused);
         break;

@@ -1,7 +1,6 @@
 #include "node/replication/replica_apply.h"
 #include "cluster/view.h"
 #include "node/core/upload.h"
-#include "node/replication/copies/copy_role.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
@@ -23,15 +22,14 @@
 #define TIMING     USEC_PER_SEC            /* to measure the offset on a new connection */
 #define RELAY_AGE_MS 1000                  /* exceeds the clock difference of a primary's threads */
 
-/* How a record has arrived. */
+/* Where a record comes from. */
 struct source {
-    uint64_t id;       /* of its frame */
-    uint16_t number;   /* in the frame */
-    bool     is_offer;
-    bool     has_ids;  /* as in struct replica_apply, for its frame */
-    bool     is_told;  /* it comes by replication, not by a resync */
-    bool     is_early; /* its sender did not know of this node's resync */
-    uint64_t request;  /* that wrote it; 0: unknown */
+    enum arrival how;
+    uint64_t     id;       /* of its frame */
+    uint16_t     number;   /* in the frame */
+    bool         has_ids;  /* the records of its frame name their commands */
+    bool         is_early; /* its sender did not know of this node's resync */
+    uint64_t     request;  /* that wrote it; 0: unknown */
 };
 
 /* A record with an incomplete value. */
@@ -41,12 +39,6 @@ struct replica_apply_value {
     struct store_record         record;
     struct value_cursor         cursor;
     char                        key[KEY_MAX];
-};
-
-static const enum metric page_metric[] = {
-    [REPLICA_APPLY_RESYNC] = M_PULLED,
-    [REPLICA_APPLY_TAKEOVER] = M_PULLED,
-    [REPLICA_APPLY_SINGLE] = M_COPIES_FETCHED,
 };
 
 /* -- times ------------------------------------------------------------------------------------- */
@@ -138,13 +130,13 @@ record_merge(struct worker *w, struct store_record *r)
  * refuses records while the writer's clock is behind it, so in->floor reports it to the writer.
  */
 static bool
-record_take(struct worker *w, struct replica_apply *in, struct store_record *r)
+record_take(struct worker *w, struct replica_apply *in, struct store_record *r, bool has_id)
 {
     enum store_merged merged = record_merge(w, r);
     uint64_t version = r->version, floor, later;
     uint32_t at;
 
-    if (merged == STORE_MERGED ? !in->has_ids : merged == STORE_REFUSED) {
+    if (merged == STORE_MERGED ? !has_id : merged == STORE_REFUSED) {
         request_dedup_miss(w->node->requests, store_hash(r->key), w->now);
     }
     if (merged != STORE_REFUSED || (r->expires != 0 && r->expires <= store_seconds(w->ctx))) {
@@ -255,7 +247,7 @@ record_verify(struct worker *w, struct replica_apply *in, const struct source *f
 {
     enum store_merged verdict = store_verify(w->ctx, r);
     uint64_t hash = store_hash(r->key);
-
+    bool is_replicated = arrival_is_replicated(from->how);
     bool has_value = verdict == STORE_MERGED || verdict == STORE_OLDER;
 
     if (has_value && r->touches != 0 && w->node->wal) {
@@ -264,13 +256,13 @@ record_verify(struct worker *w, struct replica_apply *in, const struct source *f
         wal_buffer_put(w->node->wal, w->index, w->ctx, &touch);
     }
     /* An older value may be the last acknowledged one, so it stays until the new one comes. */
-    if (from->is_told && (verdict == STORE_MISSING || verdict == STORE_PURGED) &&
+    if (is_replicated && (verdict == STORE_MISSING || verdict == STORE_PURGED) &&
         write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE) {
         in->lacking = from->id + 1;
         return;
     }
     /* A primary leaves out the value of a touch, and of a cold key while this node is full. */
-    if (from->is_told && !has_value) {
+    if (is_replicated && !has_value) {
         record_lose(w, r);
         in->wanted_from = w->view ? view_primary(w->view, r->key, hash) : VIEW_NO_NODE;
     }
@@ -278,7 +270,7 @@ record_verify(struct worker *w, struct replica_apply *in, const struct source *f
         if (w->view && w->view->was_away) { /* it may be from the last run */
             request_dedup_miss(w->node->requests, hash, w->now);
         }
-    } else if (!from->is_told || r->standing != STORE_SPARE || !store_is_full(w->node->store) ||
+    } else if (!is_replicated || r->standing != STORE_SPARE || !store_is_full(w->node->store) ||
                store_pool_is_reserved(w->node->store, r->key)) {
         replica_apply_want(in, hash);
     }
@@ -316,7 +308,7 @@ record_enter(struct worker *w, struct replica_apply *in, const struct source *fr
              const struct record *r, struct store_record *here, bool *ret_refused)
 {
     bool is_chunked = !r->known && r->value.len > 0 && !r->value.ptr;
-    bool lags = from->is_told && w->view && w->view->lag != VIEW_LAG_NONE;
+    bool lags = arrival_is_replicated(from->how) && w->view && w->view->lag != VIEW_LAG_NONE;
     bool is_declined = (lags && repair_declines(w, r)) ||
                        (here->as_of != 0 && repair_refute(w, here)) || record_decline(w, here);
 
@@ -325,7 +317,7 @@ record_enter(struct worker *w, struct replica_apply *in, const struct source *fr
         request_dedup_add(w->node->requests, r, w->now);
     }
     if (w->view && w->view->degraded_at != 0) {
-        missed_writes_add_key(w, r, !from->is_told);
+        missed_writes_add_key(w, r, !arrival_is_replicated(from->how));
     }
     if (is_declined) {
         if (!from->has_ids) {
@@ -342,7 +334,7 @@ record_enter(struct worker *w, struct replica_apply *in, const struct source *fr
             return REPLICA_APPLY_MORE;
         }
         *ret_refused = true;
-    } else if (!record_take(w, in, here)) {
+    } else if (!record_take(w, in, here, from->has_ids)) {
         *ret_refused = true;
     }
     return REPLICA_APPLY_DONE;
@@ -380,8 +372,7 @@ foreign_record_hide(struct worker *w, struct slice key)
 bool
 replica_apply_record(struct worker *w, struct replica_apply *in, struct store_record *r)
 {
-    in->has_ids = false;
-    return record_take(w, in, r);
+    return record_take(w, in, r, false);
 }
 
 bool
@@ -389,7 +380,7 @@ replica_apply_handoff(struct worker *w, struct replica_apply *in, const struct p
                       uint16_t number, struct store_record *r)
 {
     if (r->value.len > 0 && !r->value.ptr) {
-        struct source from = { .id = f->id, .number = number, .is_offer = true };
+        struct source from = { .how = ARRIVAL_OFFER, .id = f->id, .number = number };
 
         return value_begin(w, in, &from, r);
     }
@@ -407,6 +398,20 @@ primary_ignores_touches(const struct worker *w, struct slice key)
     return primary != VIEW_NO_NODE && !member_can(&w->view->node[primary].info, CAN_TOUCHES);
 }
 
+static struct arrival_receiver
+receiver_of(const struct worker *w, struct slice key)
+{
+    const struct view *v = w->view;
+
+    return (struct arrival_receiver){
+        .role = v && v->self != VIEW_NO_NODE ? copy_role_as_owner(v, key, store_hash(key))
+                                             : COPY_ROLE_NONE,
+        .keeps_copies = write_level_of_key(w->node->settings, key) != WRITE_LEVEL_ONE,
+        .has_steady_ages = v && !v->was_away,
+        .ring_changes = v && v->next != v->ring,
+    };
+}
+
 /* Returns the version at which the records of a relay were current. Their primary has just judged
  * them, so older doubts must not keep them from its replicas. */
 static uint64_t
@@ -417,35 +422,28 @@ relay_as_of(int64_t sent_ms)
     return is_time ? store_version_of_time((sent_ms - RELAY_AGE_MS) * USEC_PER_MSEC) : 0;
 }
 
-/* True for an older record that the primary passes on. Its frame may have clients' writes too.
- * Ranked like these, such records would use up the window of the items that are new. */
-static bool
-record_is_relay(const struct record *r, const struct peer_page *page)
-{
-    return r->version < page->as_of && !r->known;
-}
-
 enum replica_apply_end
 replica_apply_records(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
-                      struct slice body, bool told, bool *ret_refused)
+                      struct slice body, enum arrival how, bool *ret_refused)
 {
+    bool told = how == ARRIVAL_WRITE;
+    enum metric page_metric = how == ARRIVAL_FETCH ? M_COPIES_FETCHED : M_PULLED;
     enum replica_apply_end end = REPLICA_APPLY_DONE;
     struct peer_page page = { 0 };
     int64_t shift, entry_stamp = 0;
-    struct source from = { .id = f->id, .is_told = told };
+    struct source from = { .id = f->id, .has_ids = told && (f->flags & PEER_RELAYED) == 0 };
     uint64_t limit = store_version_limit(w->ctx);
 
+    assert(how <= ARRIVAL_WRITE);
     if (told ? peer_read_records_head(&body, &page.now_ms, &entry_stamp) != PEER_OK
              : peer_read_page(&body, &page) != PEER_OK) {
         return REPLICA_APPLY_BAD;
     }
-    in->has_ids = from.has_ids = told && (f->flags & PEER_RELAYED) == 0;
     page.as_of = told && !from.has_ids ? relay_as_of(page.now_ms) : page.as_of;
     /* Sent before the sender knew of this node's resync: the primary may have newer records. */
     from.is_early = told && w->view && entry_stamp < w->view->told_from;
     shift = told ? clock_shift(w, in, page.now_ms, true) : replica_apply_page(w, in, &page, false);
     for (uint16_t i = 0; i < f->count; i++) {
-        struct store_record here;
         struct record r;
 
         if (record_codec_read(&body, &r) != PEER_OK) {
@@ -462,14 +460,15 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         if (told && record_lacks_ids(w, f, &r)) {
             request_dedup_miss(w->node->requests, store_hash(r.key), w->now);
         }
-        here = record_convert_to_store(w->node->store, &r, shift);
-        here.as_of = page.as_of;
-        here.outranks_touches = primary_ignores_touches(w, r.key);
+        /* A frame with relays may have clients' writes too. */
+        from.how = told && r.version < page.as_of && !r.known ? ARRIVAL_RELAY : how;
         from.number = (uint16_t)(f->first + i);
         from.request = r.request;
-        here.standing = (uint8_t)copy_role_standing(w->node, w->view, &here, told);
-        here.is_bulk = told ? record_is_relay(&r, &page) : in->kind != REPLICA_APPLY_SINGLE;
-        here.is_dated = copy_role_is_dated(w->view, &here, in->kind == REPLICA_APPLY_TAKEOVER);
+        struct store_record here = record_convert_to_store(w->node->store, &r, shift);
+
+        here.as_of = page.as_of;
+        here.outranks_touches = primary_ignores_touches(w, r.key);
+        arrival_set_policy(from.how, receiver_of(w, r.key), &here);
         if (told && w->node->wal && wal_buffer_is_read_only(w->node->wal)) {
             record_lose(w, &here);
             *ret_refused = true;
@@ -484,7 +483,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
     if (page.as_of != 0) {
         repair_flush(w);
     }
-    metric_add(&w->metrics, told ? M_COPIES_TAKEN : page_metric[in->kind], f->count);
+    metric_add(&w->metrics, told ? M_COPIES_TAKEN : page_metric, f->count);
     return body.len == 0 ? end : REPLICA_APPLY_BAD;
 }
 
@@ -496,7 +495,7 @@ enum value_end { VALUE_WHOLE, VALUE_NO_MEMORY, VALUE_BROKEN };
 static bool
 value_is_awaited(const struct worker *w, const struct replica_apply_value *v)
 {
-    return v->from.is_told &&
+    return arrival_is_replicated(v->from.how) &&
            write_level_of_key(w->node->settings, v->record.key) != WRITE_LEVEL_ONE;
 }
 
@@ -510,25 +509,24 @@ value_end(struct worker *w, struct replica_apply *in, struct replica_apply_value
 
     *at = v->next;
     in->count--;
-    in->has_ids = v->from.has_ids;
     if (whole && v->from.request != 0) {
         struct record done = { .request = v->from.request, .version = v->record.version };
 
         request_dedup_add(w->node->requests, &done, w->now);
     }
-    if (whole && !record_take(w, in, &v->record)) {
+    if (whole && !record_take(w, in, &v->record, v->from.has_ids)) {
         in->spoiled = v->from.id + 1;
     } else if (!whole) {
         store_drop(w->ctx, v->record.item);
         v->record.item = NULL;
         /* An offer is repeated. The old value may be the last acknowledged one. A resync may have
          * brought the record meanwhile. */
-        if (!v->from.is_offer && !(how == VALUE_BROKEN && value_is_awaited(w, v)) &&
+        if (v->from.how != ARRIVAL_OFFER && !(how == VALUE_BROKEN && value_is_awaited(w, v)) &&
             store_verify(w->ctx, &v->record) != STORE_OLDER) {
             record_lose(w, &v->record);
         }
     } else {
-        if (v->from.is_offer) {
+        if (v->from.how == ARRIVAL_OFFER) {
             replicate_relay_stored(w, store_hash(v->record.key));
         }
         if (v->from.is_early) {

@@ -7,6 +7,7 @@
 #pragma once
 #include "base/err.h"
 #include "node/core/worker.h"
+#include "node/replication/arrival.h"
 #include "proto/peer.h"
 #include "store/store_replication.h"
 #include <stdbool.h>
@@ -16,15 +17,10 @@
 
 struct replica_apply_value;
 
-/* What the pages of a connection are for. */
-enum replica_apply_kind { REPLICA_APPLY_RESYNC, REPLICA_APPLY_TAKEOVER, REPLICA_APPLY_SINGLE };
-
 /* A zeroed struct is an empty one. */
 struct replica_apply {
-    enum replica_apply_kind     kind;
     struct replica_apply_value *first; /* incomplete values */
     unsigned                    count;
-    bool                        has_ids; /* the current records name their commands */
     uint64_t                    floor;   /* of a flush_all that refused a record; 0: none */
     /* 1 + id of the last frame with a value that was not stored; 0: none */
     uint64_t                    spoiled;
@@ -46,13 +42,13 @@ enum replica_apply_end {
 };
 
 /*
- * Merges the records of a frame. told: true for replication from a primary, false for a resync
- * page. Sets *ret_refused if a record is refused, for example because this node is the key's
- * primary in a ring that the sender lacks.
+ * Merges the records of a frame. how: ARRIVAL_WRITE for replication from a primary, or else the
+ * kind of page. Sets *ret_refused if a record is refused, for example because this node is the
+ * key's primary in a ring that the sender lacks.
  */
 MUST_CHECK enum replica_apply_end replica_apply_records(struct worker *w, struct replica_apply *in,
                                                         const struct peer_frame *f,
-                                                        struct slice body, bool told,
+                                                        struct slice body, enum arrival how,
                                                         bool *ret_refused);
 /* Applies the flushes in the head of a page or an offer. Returns the shift for
  * record_convert_to_store(). was_missed: as PEER_MISSED_FLUSH. */

@@ -369,8 +369,9 @@ __typeof__(replica_apply_records) __real_replica_apply_records, __wrap_replica_a
 
 enum replica_apply_end
 __wrap_replica_apply_records(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
-                             struct slice body, bool told, bool *ret_refused)
+                             struct slice body, enum arrival how, bool *ret_refused)
 {
+    bool told = arrival_is_replicated(how);
     struct peer_frame as_now = *f;
     enum replica_apply_end end;
 
@@ -378,7 +379,7 @@ __wrap_replica_apply_records(struct worker *w, struct replica_apply *in, const s
         as_now.ring = w->view->ring_digest;
     }
     node_probe_intake(w, told);
-    end = __real_replica_apply_records(w, in, &as_now, body, told, ret_refused);
+    end = __real_replica_apply_records(w, in, &as_now, body, how, ret_refused);
     node_probe_intake(NULL, false);
     return end;
 }

@@ -22,7 +22,7 @@ static struct copy_fetch *
 fetch_of(struct link *l)
 {
     if (!l->fetch && (l->fetch = calloc(1, sizeof *l->fetch)) != NULL) {
-        l->fetch->pull.applier.kind = REPLICA_APPLY_SINGLE;
+        l->fetch->pull.how = ARRIVAL_FETCH;
     }
     return l->fetch;
 }
@@ -99,7 +99,7 @@ takeover_set(struct link *l, enum takeover to)
 
     page_pull_cancel(l->peers->worker, &c->pull);
     c->pull.cursor = c->pull.after = 0;
-    c->pull.applier.kind = to == TAKEOVER_RUNS ? REPLICA_APPLY_TAKEOVER : REPLICA_APPLY_SINGLE;
+    c->pull.how = to == TAKEOVER_RUNS ? ARRIVAL_TAKEOVER : ARRIVAL_FETCH;
     c->takeover = to;
 }
 

@@ -50,36 +50,17 @@ primary_is_older(const struct view *v, struct slice key, uint64_t hash)
 }
 
 enum copy_role
-copy_role_of(const struct view *v, struct slice key, uint64_t hash)
+copy_role_as_owner(const struct view *v, struct slice key, uint64_t hash)
 {
-    return !view_holds(v, key, hash)                ? COPY_ROLE_NONE
-           : copy_role_leads(v, v->self, key, hash) ? COPY_ROLE_LEADS
-           : primary_is_older(v, key, hash)         ? COPY_ROLE_COPY_OF_OLDER
-                                                    : COPY_ROLE_COPY;
+    return copy_role_leads(v, v->self, key, hash) ? COPY_ROLE_LEADS
+           : primary_is_older(v, key, hash)       ? COPY_ROLE_COPY_OF_OLDER
+                                                  : COPY_ROLE_COPY;
 }
 
-enum store_standing
-copy_role_standing(const struct node *n, const struct view *v, const struct store_record *r,
-                   bool is_write)
+enum copy_role
+copy_role_of(const struct view *v, struct slice key, uint64_t hash)
 {
-    uint64_t hash = store_hash(r->key);
-
-    if (!v || v->self == VIEW_NO_NODE || r->tombstone ||
-        (is_write && primary_is_older(v, r->key, hash))) {
-        return STORE_WRITTEN;
-    }
-    if (copy_role_leads(v, v->self, r->key, hash)) {
-        if (is_write) {
-            return STORE_WRITTEN;
-        }
-        /* The store never declines a record that it is to keep. */
-        return write_level_of_key(n->settings, r->key) == WRITE_LEVEL_ONE ? STORE_MOVED
-                                                                          : STORE_KEPT;
-    }
-    if (write_level_of_key(n->settings, r->key) != WRITE_LEVEL_ONE) {
-        return STORE_KEPT;
-    }
-    return r->frequency == RECORD_HEAT_MAX ? STORE_HOT : STORE_SPARE;
+    return view_holds(v, key, hash) ? copy_role_as_owner(v, key, hash) : COPY_ROLE_NONE;
 }
 
 void

@@ -25,19 +25,8 @@ bool copy_role_leads(const struct view *v, uint16_t index, struct slice key, uin
 enum copy_role { COPY_ROLE_NONE, COPY_ROLE_LEADS, COPY_ROLE_COPY, COPY_ROLE_COPY_OF_OLDER };
 /* Returns all that the view contributes to copy_role_review(). */
 enum copy_role copy_role_of(const struct view *v, struct slice key, uint64_t hash);
-
-/* Returns the standing of a record on this node. is_write: it comes by replication. */
-enum store_standing copy_role_standing(const struct node *n, const struct view *v,
-                                       const struct store_record *r, bool is_write);
-
-/* True if the store can tell a bulk record's age from its version. The clock of a node that was
- * away has stood still, so all that was written meanwhile would seem new and evict its own items.
- * is_takeover: the record's primary is about to stop. */
-static inline bool
-copy_role_is_dated(const struct view *v, const struct store_record *r, bool is_takeover)
-{
-    return v && !v->was_away && (is_takeover || v->next != v->ring || r->standing == STORE_KEPT);
-}
+/* The same, but assumes that this node stores the key. Never returns NONE. */
+enum copy_role copy_role_as_owner(const struct view *v, struct slice key, uint64_t hash);
 
 /* What a primary knows of a replica. */
 struct copy_role_replica {

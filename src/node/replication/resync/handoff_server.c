@@ -12,6 +12,8 @@
 #include "store/store_pools.h"
 #include "store/store_replication.h"
 
+static const struct arrival_receiver as_primary = { .role = COPY_ROLE_LEADS };
+
 /* The offer that is being judged. */
 struct offer {
     struct worker           *w;
@@ -68,7 +70,7 @@ doubts_to_ignore(const struct offer *o, const struct record *r, uint64_t hash)
 }
 
 static void
-removal_log(const struct worker *w, const struct record *r)
+removal_log(const struct worker *w, const struct store_record *r)
 {
     if (w->node->wal) {
         wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r->key, r->version);
@@ -109,6 +111,18 @@ record_decide(const struct offer *o, struct store_record *r, uint64_t hash)
     return ret;
 }
 
+/* True if the store has no room for a record that arrives so. It then counts as evicted. */
+static bool
+record_decline(struct worker *w, enum arrival how, struct store_record r)
+{
+    arrival_set_policy(how, as_primary, &r);
+    if (!store_decline(w->ctx, &r)) {
+        return false;
+    }
+    removal_log(w, &r);
+    return true;
+}
+
 /* Leaves a current record with the sender if this node is full, and the sender is about to take the
  * key over. That has the effect of storing and evicting it: no older value stays or returns. */
 static bool
@@ -118,14 +132,12 @@ record_leave(const struct offer *o, const struct record *r, struct store_record 
     const struct view *v = w->view;
     uint16_t replica[VIEW_REPLICAS_MAX];
 
-    here.standing = STORE_SPARE;
     if ((o->frame->flags & (PEER_STAYS | PEER_PRESENT)) != PEER_STAYS ||
         v->node[o->sender].serving || ring_owner(v->next, r->key, hash) != o->sender ||
         write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE ||
-        !store_decline(w->ctx, &here)) {
+        !record_decline(w, ARRIVAL_SPARE_OFFER, here)) {
         return false;
     }
-    removal_log(w, r);
     if (v->next != v->ring || view_replicas(v, r->key, hash, replica) > 2) {
         older_values_remove(o, r);
     }
@@ -139,18 +151,14 @@ record_is_declined(const struct offer *o, const struct record *r, struct store_r
 {
     struct worker *w = o->w;
     node_id absent = w->view->stand_in.absent;
+    bool is_kept = write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE;
 
-    here.standing = STORE_MOVED;
-    here.is_bulk = true;
-    if (write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE) {
-        /* A stand-in has had every acknowledged write of the keys that it owns. */
-        here.standing = absent != 0 && absent != o->head.from ? STORE_SPARE : STORE_KEPT;
-    }
+    /* A stand-in has had every acknowledged write of the keys that it owns. */
     if (!(o->frame->flags & PEER_PRESENT) || !w->view->node[o->sender].serving ||
-        !store_decline(w->ctx, &here)) {
+        (is_kept && (absent == 0 || absent == o->head.from)) ||
+        !record_decline(w, is_kept ? ARRIVAL_SPARE_OFFER : ARRIVAL_OFFER, here)) {
         return false;
     }
-    removal_log(w, r);
     here = store_tombstone_over(w->ctx, r->key, r->version - 1);
     here.only_over = true;
     replicate_relay(w, &here, VIEW_NO_NODE); /* a further replica may have an older value */
@@ -173,13 +181,8 @@ record_take(const struct offer *o, uint16_t number, struct store_record *r, uint
                        write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_ONE;
 
     metric_add(&w->metrics, M_OFFERS_TAKEN, 1);
-    r->as_of = UINT64_MAX; /* it has been judged */
-    r->is_bulk = !r->tombstone; /* no client has written it, so it ages no other item */
-    if (r->is_bulk && (!is_repeated || may_be_lost)) {
-        r->standing = STORE_MOVED;
-    } else if (r->is_bulk) {
-        r->is_new = true;
-    }
+    arrival_set_policy(is_repeated && !may_be_lost ? ARRIVAL_REPEATED_OFFER : ARRIVAL_OFFER,
+                       as_primary, r);
     return replica_apply_handoff(w, o->in, o->frame, number, r) && !(is_repeated && may_be_lost)
                ? PEER_OFFER_KEEP
                : PEER_OFFER_DROP;
@@ -261,7 +264,7 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         return PEER_OFFER_DROP;
     case STORE_REFUSED:
         if (here.expires != 0 && here.expires <= store_seconds(w->ctx)) {
-            removal_log(w, r);
+            removal_log(w, &here);
             older_values_remove(o, r);
         }
         return PEER_OFFER_DROP;

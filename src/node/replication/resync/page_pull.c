@@ -131,7 +131,7 @@ page_pull_on_records(struct link *l, struct page_pull *p, const struct peer_fram
 {
     bool refused = false;
 
-    if (replica_apply_records(l->peers->worker, &p->applier, f, body, false, &refused) ==
+    if (replica_apply_records(l->peers->worker, &p->applier, f, body, p->how, &refused) ==
         REPLICA_APPLY_BAD) {
         return false;
     }

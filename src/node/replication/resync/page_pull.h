@@ -18,6 +18,7 @@ struct link;
 /* A zeroed struct is at the first page. */
 struct page_pull {
     struct replica_apply applier;
+    enum arrival how;   /* of its records */
     uint64_t cursor;    /* of the current page */
     uint64_t after;     /* of the next page */
     uint64_t id;        /* of the request in flight; 0: none */

@@ -86,7 +86,8 @@ take(const struct buf *body, unsigned count, uint64_t ring, bool *refused)
     struct peer_frame f = { .type = PEER_RECORDS, .id = 1, .count = (uint16_t)count, .ring = ring };
 
     *refused = false;
-    return replica_apply_records(w, &in, &f, slice_of(body->ptr, body->len), true, refused);
+    return replica_apply_records(w, &in, &f, slice_of(body->ptr, body->len), ARRIVAL_WRITE,
+                                 refused);
 }
 
 /* What is held under a key; false: nothing. */
