@@ -143,7 +143,7 @@ peer_write_header(const struct peer_frame *f, char out[PEER_HEADER])
     put_u8(&p, f->flags);
     put(&p, &f->body_len, sizeof f->body_len);
     put(&p, &f->id, sizeof f->id);
-    put(&p, &f->ring, sizeof f->ring);
+    put(&p, &f->word, sizeof f->word);
     put(&p, &f->count, sizeof f->count);
     put(&p, &f->first, sizeof f->first);
     put(&p, &f->deadline_ms, sizeof f->deadline_ms);
@@ -169,7 +169,7 @@ peer_read_frame(struct slice in, struct peer_frame *ret)
     ret->flags = take_u8(&t);
     take(&t, &ret->body_len, sizeof ret->body_len);
     take(&t, &ret->id, sizeof ret->id);
-    take(&t, &ret->ring, sizeof ret->ring);
+    take(&t, &ret->word, sizeof ret->word);
     take(&t, &ret->count, sizeof ret->count);
     take(&t, &ret->first, sizeof ret->first);
     take(&t, &ret->deadline_ms, sizeof ret->deadline_ms);

@@ -3,11 +3,12 @@
  *
  * Each side first sends a hello of PEER_HELLO bytes, initiator first.  Little-endian frames follow:
  *
- *     magic u8 . version u8 . type u8 . flags u8 . body_len u32 . id u64 . ring u64 .
+ *     magic u8 . version u8 . type u8 . flags u8 . body_len u32 . id u64 . word u64 .
  *     count u16 . first u16 . deadline_ms u32 . origin u32 . check u32         (PEER_HEADER bytes)
  *
  * check is the low half of XXH3 of the preceding fields; it detects lost framing.  A body is at
- * most PEER_BODY_MAX bytes, so a whole frame always fits a receive buffer.
+ * most PEER_BODY_MAX bytes, so a whole frame always fits a receive buffer.  The meaning of word
+ * depends on the message; struct peer_frame has a name for each.
  *
  *   COMMANDS  count commands (peer_write_command).  ring is the sender's ring digest: if it equals
  *             the receiver's, the receiver owns all the keys; 0: ownership is uncertain.
@@ -17,16 +18,16 @@
  *   PING      answered by PONG (peer_control.h)
  *   EVENTS    whole lines of "watch primaryevictions"; follows the PONG if the PING asks for it
  *   RECORDS   count records (record_codec.h) after the sender's time of day, by which the receiver
- *             adjusts expiry times (peer_write_records_head).  ring is the sender's digest.
- *             Either replicates writes, and id numbers the frame; or answers RESYNC id, and then a
- *             frame's PARTs precede the next frame, and LAST marks the final one
+ *             adjusts expiry times (peer_write_records_head).  Either replicates writes, and id
+ *             numbers the frame; or is part of a page that answers RESYNC id.  Then a frame's PARTs
+ *             precede the next frame, and LAST marks the final page
  *   MERGED    acknowledges all RECORDS of this connection up to id, with their PARTs.  REFUSED:
  *             part of frame id was rejected, because its sender is not the primary in this node's
- *             ring, memory ran out, or a flush_all covers it (ring is then the flush version)
+ *             ring, memory ran out, or a flush_all covers it
  *   RESYNC    requests records that the sender lacks (peer_write_resync): the next page, or
  *             those of the count hashes that follow (peer_write_hash).  first is its lane
  *             (node/replication/resync/page_lanes.h).  Lanes above 0 are allowed once the last
- *             frame of a page has had deadline_ms, an estimate of its CPU time in microseconds
+ *             frame of a page has had a cost_usec
  *   LATER     reply to RESYNC id: not ready, retry
  *   HOT       hashes of hot keys (peer_control.h)
  *
@@ -37,20 +38,20 @@
  *   VERDICTS  reply to OFFER id: one byte of enum peer_offer_verdict for each record;
  *             REFUSED: none, the receiver has a different ring or is busy
  *   FLOORS    before the last page of a RESYNC with WITH_FLOORS: count pairs of a key partition
- *             and its floor (peer_write_hash); ring is the sender's newest version
+ *             and its floor (peer_write_hash)
  *
  * Only between nodes with CAN_REMOVALS:
  *
  *   REMOVALS  count notes on removed records (entry_write_removal() of block.h).  Either in place
  *             of FLOORS, before each of the last pages of a RESYNC with WITH_REMOVALS.  Or a
  *             request: ring is the sender's digest, origin 0 or that of stand_in_origin(), and
- *             LATER or an empty page is the reply.  Or, with RELAYED, for the node with the id in
- *             ring: another node passes it on, no reply
+ *             LATER or an empty page is the reply.  Or, with RELAYED, for the node `to`:
+ *             another node passes it on, no reply
  *
  * Only between nodes with CAN_WALKS:
  *
  *   COMMANDS  may have the command WALK_STEP, with an inline value (walk_codec.h)
- *   REMOVALS  with RELAYED and PREFIXES, and the receiver's id in ring: deletions by prefix
+ *   REMOVALS  with RELAYED and PREFIXES, and the receiver's id in `to`: deletions by prefix
  *
  * Only between nodes with CAN_COPIES:
  *
@@ -204,11 +205,22 @@ struct peer_frame {
     uint8_t        flags;
     uint32_t       body_len;
     uint64_t       id;
-    uint64_t       ring;
+    union {
+        uint64_t word;    /* as on the wire; peer_control.h converts it for its messages */
+        uint64_t ring;    /* requests, ANSWERS, replicated RECORDS: the sender's ring digest */
+        uint64_t cursor;  /* a page's last frame: where the next page starts; else 0 */
+        uint64_t served;  /* instead, if the RESYNC has hashes: how many the page covers */
+        uint64_t flushed; /* MERGED: version of a flush_all that has refused a record; 0: none */
+        uint64_t clock;   /* FLOORS and REMOVALS in a reply: the sender's newest version */
+        node_id  to;      /* REMOVALS with RELAYED */
+    };
     uint16_t       count;
     uint16_t       first;
-    uint32_t       deadline_ms; /* COMMANDS: the sender's timeout; the receiver drops commands
-                                   that it cannot start in time (PEER_EXPIRED) */
+    union {
+        uint32_t deadline_ms; /* COMMANDS: the sender's timeout; the receiver drops commands
+                                 that it cannot start in time (PEER_EXPIRED) */
+        uint32_t cost_usec;   /* a page: an estimate of its CPU time */
+    };
     uint32_t       origin;      /* COMMANDS: from a random start for each thread; with id and the
                                    index in the frame it identifies a command */
 };
@@ -388,7 +400,7 @@ enum peer_result peer_read_offer(struct slice *body, struct peer_offer *ret);
 struct peer_resync {
     uint64_t goal;   /* digest of the next ring, which assigns the keys to the requester */
     node_id  from;   /* the requester */
-    uint64_t cursor; /* 0, or the ring field of the previous reply's last page */
+    uint64_t cursor; /* 0, or the cursor of the previous page's last frame */
     uint64_t since;  /* the requester has most values up to this version; 0: none */
 };
 void peer_write_resync(const struct peer_resync *p, char out[PEER_RESYNC_HEAD]);

@@ -11,7 +11,7 @@ peer_control_write_ping(const struct peer_ping *m)
                            (m->is_unrestricted ? PEER_UNRESTRICTED : 0) |
                            (m->is_gateway ? PEER_GATEWAY : 0) | (m->watches ? PEER_WATCH : 0)),
         .id = m->id,
-        .ring = m->from,
+        .word = m->from,
         .origin = m->cpu,
         .deadline_ms = m->traffic,
         .count = m->worker,
@@ -23,7 +23,7 @@ struct peer_ping
 peer_control_read_ping(const struct peer_frame *f)
 {
     return (struct peer_ping){ .id = f->id,
-                               .from = f->ring,
+                               .from = f->word,
                                .cpu = f->origin,
                                .traffic = f->deadline_ms,
                                .wants_hits = (f->flags & PEER_WITH_HITS) != 0,
@@ -45,7 +45,7 @@ peer_control_write_pong(const struct peer_pong *m)
                            (m->has_skew ? PEER_SKEW : 0)),
         .id = m->id,
         .count = m->fault,
-        .ring = m->concerns,
+        .word = m->concerns,
         .origin = m->ring,
         .deadline_ms = m->lag_ms,
         .first = m->round_trip_ms,
@@ -58,7 +58,7 @@ peer_control_read_pong(const struct peer_frame *f)
 {
     return (struct peer_pong){ .id = f->id,
                                .fault = f->count,
-                               .concerns = f->ring,
+                               .concerns = f->word,
                                .ring = f->origin,
                                .lag_ms = f->deadline_ms,
                                .round_trip_ms = f->first,
@@ -77,7 +77,7 @@ peer_control_write_pull(const struct peer_pull *m)
                                 .flags = flags[m->kind],
                                 .id = m->frame,
                                 .first = m->index,
-                                .ring = m->kind == PEER_PULL_SHARE ? m->to_frame : m->bytes };
+                                .word = m->kind == PEER_PULL_SHARE ? m->to_frame : m->bytes };
 }
 
 struct peer_pull
@@ -89,9 +89,9 @@ peer_control_read_pull(const struct peer_frame *f)
         m.kind = PEER_PULL_DROP;
     } else if (f->flags & PEER_SHARE) {
         m.kind = PEER_PULL_SHARE;
-        m.to_frame = f->ring;
+        m.to_frame = f->word;
     } else {
-        m.bytes = f->ring;
+        m.bytes = f->word;
     }
     return m;
 }
@@ -107,7 +107,7 @@ peer_control_write_lookup(const struct peer_lookup *m)
     return (struct peer_frame){ .type = is_hot ? PEER_HOT : PEER_LOOKUP,
                                 .flags = (uint8_t)(flags[m->kind] | (m->evicts ? PEER_EVICT : 0)),
                                 .id = m->as_of,
-                                .ring = is_hot ? m->from : m->ring,
+                                .word = is_hot ? m->from : m->ring,
                                 .origin = (uint32_t)m->from,
                                 .count = m->count,
                                 .body_len = m->count * PEER_HASH };
@@ -117,14 +117,14 @@ struct peer_lookup
 peer_control_read_lookup(const struct peer_frame *f)
 {
     if (f->type == PEER_HOT) {
-        return (struct peer_lookup){ .kind = PEER_LOOKUP_HOT, .count = f->count, .from = f->ring };
+        return (struct peer_lookup){ .kind = PEER_LOOKUP_HOT, .count = f->count, .from = f->word };
     }
     return (struct peer_lookup){ .kind = f->flags & PEER_GONE   ? PEER_LOOKUP_GONE
                                          : f->flags & PEER_EACH ? PEER_LOOKUP_KEPT
                                                                 : PEER_LOOKUP_SAMPLE,
                                  .count = f->count,
                                  .from = f->origin,
-                                 .ring = f->ring,
+                                 .ring = f->word,
                                  .as_of = f->id,
                                  .evicts = (f->flags & PEER_EVICT) != 0 };
 }
@@ -136,7 +136,7 @@ peer_control_write_found(const struct peer_found *m)
                                 .flags = (uint8_t)((m->is_each ? PEER_EACH : 0) |
                                                    (m->is_gone ? PEER_GONE : 0)),
                                 .id = m->ring,
-                                .ring = m->as_of,
+                                .word = m->as_of,
                                 .count = m->count,
                                 .first = m->present,
                                 .body_len = m->is_each ? m->count * PEER_FOUND_KEY : 0 };
@@ -150,5 +150,5 @@ peer_control_read_found(const struct peer_frame *f)
                                 .count = f->count,
                                 .present = f->first,
                                 .ring = f->id,
-                                .as_of = f->ring };
+                                .as_of = f->word };
 }

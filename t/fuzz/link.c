@@ -118,7 +118,7 @@ asked_read(struct fuzz *f, unsigned node)
                h.type == PEER_PULL);
         if (h.type == PEER_HOT || h.type == PEER_LOOKUP) {
             assert(h.count > 0 && body.len == h.count * PEER_HASH);
-            assert(h.type == PEER_LOOKUP || h.ring == mesh_id(0));
+            assert(h.type == PEER_LOOKUP || h.word == mesh_id(0));
         }
         if (h.type == PEER_OFFER) {
             assert(f->offer_count[node] < ASKED);
@@ -300,9 +300,9 @@ merge_all(struct fuzz *f, unsigned node)
 
     for (unsigned i = 0; i < all; i++) {
         struct buf body = { 0 }, out = { 0 };
-        /* To a request by hash, ring says how many of the hashes are answered. */
+        /* To a request by hash, served says how many of the hashes are answered. */
         struct peer_frame page = { .type = PEER_RECORDS, .id = f->told[node][i],
-                                   .flags = PEER_LAST, .ring = UINT16_MAX };
+                                   .flags = PEER_LAST, .served = UINT16_MAX };
 
         frames_put(&out, (struct peer_frame){ .type = PEER_MERGED, .id = f->told[node][i] },
                    slice_of("", 0));
@@ -345,7 +345,7 @@ step_copies(struct fuzz *f, unsigned node)
         h.type = PEER_RECORDS;
         h.first = (uint16_t)(frames_u8(&f->in) % 4);
         h.count = (uint16_t)(frames_u8(&f->in) % 20);
-        h.ring = frames_u8(&f->in); /* the cursor; 0: the page goes on */
+        h.cursor = frames_u8(&f->in); /* 0: the page goes on */
         frames_records(&f->in, h.count, false, store_last_version(w->ctx), w->now / USEC_PER_SEC,
                        &body);
     }

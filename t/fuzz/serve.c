@@ -88,12 +88,12 @@ body_made(struct frames_in *in, const struct worker *w, struct peer_frame *f, st
         return true;
     }
     if (f->type == PEER_REMOVALS) {
-        f->ring = f->flags & PEER_RELAYED ? mesh_id(f->first % 3) : f->ring;
+        f->word = f->flags & PEER_RELAYED ? mesh_id(f->first % 3) : f->ring;
         frames_removals(in, f->count, version, ret);
         return true;
     }
     if (f->type == PEER_HOT || f->type == PEER_LOOKUP) {
-        f->ring = f->type == PEER_HOT ? mesh_id((unsigned)f->id % 3) : f->ring;
+        f->word = f->type == PEER_HOT ? mesh_id((unsigned)f->id % 3) : f->ring;
         f->count = (uint16_t)(f->count + (f->flags & 64 ? 128 : 0)); /* beyond a LOOKUP's limit */
         hashes_make(f, ret);
         return true;

@@ -380,7 +380,7 @@ serve_merged(struct client *d, uint64_t id, bool refused)
 {
     struct worker *w = d->worker;
     struct peer_frame merged = { .type = PEER_MERGED, .flags = refused ? PEER_REFUSED : 0,
-                                 .id = id, .ring = d->serve->applier.floor };
+                                 .id = id, .flushed = d->serve->applier.floor };
 
     merged.flags |= store_is_full(w->node->store) ? PEER_FULL : 0;
     merged.flags |= d->serve->applier.lacking == id + 1 ? PEER_LACKS : 0;

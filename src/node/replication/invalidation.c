@@ -43,7 +43,7 @@ static void
 invalidation_flush(struct link *l)
 {
     struct peers *p = l->peers;
-    struct peer_frame f = { .type = PEER_REMOVALS, .flags = PEER_RELAYED, .ring = l->node };
+    struct peer_frame f = { .type = PEER_REMOVALS, .flags = PEER_RELAYED, .to = l->node };
     unsigned relays = 0, first;
 
     if (!l->invalidation || !l->invalidation->is_due) {

@@ -358,7 +358,7 @@ tombstone_is_only_here(const struct worker *w, const struct record *r)
     return false;
 }
 
-/* A record sent under another ring may be of a key that this node no longer stores. */
+/* A record of a page, or of another ring, may be of a key that this node no longer stores. */
 static void
 foreign_record_hide(struct worker *w, struct slice key)
 {
@@ -476,7 +476,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
             end = REPLICA_APPLY_MORE;
         } else if (from.is_early || tombstone_is_only_here(w, &r)) {
             (void)store_mark_unverified(w->ctx, r.key, store_hash(r.key), r.version);
-        } else if (w->view && f->ring != w->view->ring_digest) {
+        } else if (w->view && (!told || f->ring != w->view->ring_digest)) {
             foreign_record_hide(w, r.key);
         }
     }

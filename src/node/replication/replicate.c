@@ -621,7 +621,7 @@ void
 replicate_acked(struct link *l, const struct peer_frame *f)
 {
     struct request *r = peers_request(l->peers, f->id);
-    bool refused = (f->flags & PEER_REFUSED) != 0 && !flush_is_ours(l->peers->worker, f->ring);
+    bool refused = (f->flags & PEER_REFUSED) != 0 && !flush_is_ours(l->peers->worker, f->flushed);
 
     if (!r || r->link != l || r->kind != REQUEST_RECORDS) {
         return;

@@ -401,7 +401,7 @@ __wrap_resync_on_page(struct link *l, const struct peer_frame *f, struct slice b
     struct peer_frame last = *f;
 
     /* A small store has two pages, and the second matters little: skip both. */
-    if (f->type == PEER_RECORDS && f->ring != 0 && mutant_triggers(MUTANT_HALF, 1)) {
+    if (f->type == PEER_RECORDS && f->cursor != 0 && mutant_triggers(MUTANT_HALF, 1)) {
         last.flags |= PEER_LAST;
         last.count = 0;
         body.len = PEER_PAGE_HEAD;

@@ -136,19 +136,19 @@ page_pull_on_records(struct link *l, struct page_pull *p, const struct peer_fram
         return false;
     }
     p->bytes += f->body_len;
-    if (f->ring == 0 && !(f->flags & PEER_LAST)) {
+    if (f->cursor == 0 && !(f->flags & PEER_LAST)) {
         return true; /* the page goes on */
     }
-    if (p->by_name && f->ring == 0) {
+    if (p->by_name && f->served == 0) {
         return false; /* it would be asked the same for ever */
     }
     if (p->by_name) {
-        wanted_strike(&p->applier, f->ring);
+        wanted_strike(&p->applier, f->served);
     } else {
-        p->after = f->ring;
+        p->after = f->cursor;
         p->is_last = (f->flags & PEER_LAST) != 0;
     }
-    p->cost_usec = f->deadline_ms;
+    p->cost_usec = f->cost_usec;
     p->refused_at = 0;
     p->is_page = true;
     return true;

@@ -99,7 +99,7 @@ page_rest_add(struct page_rest **rest, struct client *peer, const struct store_r
 }
 
 void
-page_rest_end(struct page_rest *rest, const struct peer_frame *last)
+page_rest_end(struct page_rest *rest, struct peer_frame last)
 {
-    rest->last = *last;
+    rest->last = last;
 }

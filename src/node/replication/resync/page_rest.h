@@ -17,4 +17,4 @@ struct page_rest;
 void page_rest_add(struct page_rest **rest, struct client *peer, const struct store_record *r);
 /* Takes ownership of rest, in the same loop iteration.  last: the id, flags and cursor of the
  * page's last frame, and the number of the page's next record. */
-void page_rest_end(struct page_rest *rest, const struct peer_frame *last);
+void page_rest_end(struct page_rest *rest, struct peer_frame last);

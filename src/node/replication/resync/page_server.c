@@ -44,27 +44,25 @@ page_begin_frame(struct page *p, uint64_t as_of)
     p->count = 0;
 }
 
-static uint32_t
-page_cost_usec(const struct page *p)
+/* Returns the header of the next frame, without its length. */
+static struct peer_frame
+page_header(const struct page *p, uint64_t cursor, bool last)
 {
-    return (uint32_t)(1 + p->scanned / SCANNED_PER_USEC + p->shown / RECORDS_PER_USEC +
-                      p->bytes / BYTES_PER_USEC);
+    size_t cost =
+        1 + p->scanned / SCANNED_PER_USEC + p->shown / RECORDS_PER_USEC + p->bytes / BYTES_PER_USEC;
+
+    return (struct peer_frame){ .type = PEER_RECORDS, .flags = last ? PEER_LAST : 0,
+                                .id = p->asked->id, .cursor = cursor, .first = p->first,
+                                .count = p->count, .cost_usec = (uint32_t)cost };
 }
 
 static void
 page_end_frame(struct page *p, uint64_t cursor, bool last)
 {
     struct worker *w = p->d->worker;
-    size_t len = (size_t)(w->tx + w->tx_used - p->head);
-    struct peer_frame f = { .type = PEER_RECORDS,
-                            .flags = last ? PEER_LAST : 0,
-                            .id = p->asked->id,
-                            .ring = cursor,
-                            .first = p->first,
-                            .count = p->count,
-                            .deadline_ms = page_cost_usec(p),
-                            .body_len = (uint32_t)(len - PEER_HEADER) };
+    struct peer_frame f = page_header(p, cursor, last);
 
+    f.body_len = (uint32_t)(w->tx + w->tx_used - p->head - PEER_HEADER);
     peer_write_header(&f, p->head);
     p->first = (uint16_t)(p->first + p->count);
     p->head = NULL;
@@ -238,11 +236,7 @@ page_end(struct page *p, uint64_t cursor, bool last)
         if (p->head) {
             page_end_frame(p, 0, false);
         }
-        page_rest_end(p->rest, &(struct peer_frame){ .flags = last ? PEER_LAST : 0,
-                                                     .id = p->asked->id,
-                                                     .ring = cursor,
-                                                     .deadline_ms = page_cost_usec(p),
-                                                     .first = p->first });
+        page_rest_end(p->rest, page_header(p, cursor, last));
         return;
     }
     if (!p->head) {

@@ -107,7 +107,7 @@ note_apply(struct proof *p)
 bool
 removal_sync_write(struct worker *w, uint16_t to, uint64_t id, uint64_t *cursor)
 {
-    struct peer_frame f = { .type = PEER_REMOVALS, .id = id, .ring = store_last_version(w->ctx) };
+    struct peer_frame f = { .type = PEER_REMOVALS, .id = id, .clock = store_last_version(w->ctx) };
     char *head = w->tx + w->tx_used;
     bool is_last = body_fill(w, &f, head + PEER_HEADER, cursor, (struct receiver){ to, NOTES_MAX });
 
@@ -119,8 +119,10 @@ removal_sync_write(struct worker *w, uint16_t to, uint64_t id, uint64_t *cursor)
 void
 removal_sync_write_floors(struct worker *w, uint64_t id)
 {
+    uint64_t clock = store_last_version(w->ctx);
+
     for (unsigned part = 0; part < STORE_PARTS;) {
-        struct peer_frame f = { .type = PEER_FLOORS, .id = id, .ring = store_last_version(w->ctx) };
+        struct peer_frame f = { .type = PEER_FLOORS, .id = id, .clock = clock };
         char *head = w->tx + w->tx_used;
 
         for (; f.count < FLOORS_MAX && part < STORE_PARTS; part++) {
@@ -163,7 +165,7 @@ removal_sync_learn(struct worker *w, struct replica_apply *in, const struct peer
         }
         note_apply(&p);
     }
-    store_observe_version(w->ctx, f->ring);
+    store_observe_version(w->ctx, f->clock);
     return body.len == 0;
 }
 
@@ -236,8 +238,8 @@ removal_sync_serve(struct client *d, struct replica_apply *in, const struct peer
 
     if (!v || v->self == VIEW_NO_NODE || body.len != (size_t)f->count * BLOCK_NOTE) {
         d->closing = d->broken = true;
-    } else if (!is_repair && f->ring != v->node[v->self].info.id) {
-        (void)invalidation_send(peers_at(w->peers, view_find(v, f->ring)), f, body.ptr);
+    } else if (!is_repair && f->to != v->node[v->self].info.id) {
+        (void)invalidation_send(peers_at(w->peers, view_find(v, f->to)), f, body.ptr);
     } else if (is_repair &&
                (f->ring != v->ring_digest || worker_is_blocked(w) || replicate_has_backlog(w))) {
         peer_write_header(&(struct peer_frame){ .type = PEER_LATER, .id = f->id },

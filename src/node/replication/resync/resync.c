@@ -342,8 +342,8 @@ repair_on_page(struct link *l, const struct peer_frame *f, struct slice body, us
         return false;
     }
     r->pull.bytes += f->body_len + (size_t)f->count * LISTED_BYTES;
-    if (f->ring != 0 || (f->flags & PEER_LAST)) {
-        r->pull.after = f->ring;
+    if (f->cursor != 0 || (f->flags & PEER_LAST)) {
+        r->pull.after = f->cursor;
         r->pull.is_last = (f->flags & PEER_LAST) != 0;
         r->pull.is_page = true;
         r->pull.next = page_pull_pause(l, &r->pull, r->pull.bytes, now);

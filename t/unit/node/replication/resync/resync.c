@@ -112,7 +112,7 @@ ask(uint64_t goal, node_id from, uint64_t cursor, unsigned seen[KEYS])
             cr_expect(eq(uint, f.first, ret.records), "records are numbered through the page");
             read_records(bytes, f.count, &ret, seen);
             ret.last = (f.flags & PEER_LAST) != 0;
-            ret.cursor = f.ring;
+            ret.cursor = f.cursor;
             ret.frames++;
         } else if (f.type == PEER_PART) {
             ret.parts += (f.flags & PEER_LAST) != 0;
