@@ -459,6 +459,16 @@ store_flush_state(struct store *s, uint64_t *ret_floor, uint32_t *ret_at, uint64
     spin_unlock(&s->flush_lock);
 }
 
+uint64_t
+store_flush_floor(struct store *s)
+{
+    uint64_t floor, version;
+    uint32_t at;
+
+    store_flush_state(s, &floor, &at, &version);
+    return floor;
+}
+
 void
 store_due_flush(struct store_ctx *c)
 {

@@ -216,6 +216,22 @@ store_show(struct store_ctx *c, uint64_t hash, unsigned kinds, store_scan_fn *ea
     }
 }
 
+static void
+presence_set(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    (void)class_id;
+    *(enum store_presence *)arg = r->tombstone ? STORE_HAS_TOMBSTONE : STORE_HAS_VALUE;
+}
+
+enum store_presence
+store_presence_of(struct store_ctx *c, uint64_t hash)
+{
+    enum store_presence ret = STORE_NO_RECORD;
+
+    store_show(c, hash, STORE_ANY | STORE_NO_VALUES, presence_set, &ret);
+    return ret;
+}
+
 static inline void
 items_prefetch(const struct store *s, uint64_t index, unsigned kinds)
 {

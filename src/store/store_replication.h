@@ -253,6 +253,8 @@ uint64_t store_flush_stamp(struct store_ctx *c, uint32_t at);
 void store_flush_below(struct store_ctx *c, uint32_t at, uint64_t version);
 /* Returns the steady time of the next delayed flush of any keys, or INT64_MAX. Takes no lock. */
 usec_t store_flush_due(const struct store_ctx *c);
+/* Returns the version up to which everything is flushed. Any thread. */
+uint64_t store_flush_floor(struct store *s);
 /* Reports the flush floor and the pending flush (*ret_at is 0 if none) for a joining node. That
  * node applies them in this order, converting *ret_at with store_epoch(). Any thread. */
 void store_flush_state(struct store *s, uint64_t *ret_floor, uint32_t *ret_at,
@@ -299,6 +301,9 @@ bool store_scan_kinds(struct store_ctx *c, uint64_t *cursor, unsigned budget, un
                       store_scan_fn *each, void *arg);
 /* The same for the record with this key hash, if any. */
 void store_show(struct store_ctx *c, uint64_t hash, unsigned kinds, store_scan_fn *each, void *arg);
+enum store_presence { STORE_NO_RECORD, STORE_HAS_TOMBSTONE, STORE_HAS_VALUE };
+/* Returns what store_show() finds with STORE_ANY. */
+enum store_presence store_presence_of(struct store_ctx *c, uint64_t hash);
 
 /* Calls each() for the live items in the next few chunks of a class, and for no tombstone; as
  * a scan with STORE_NO_VALUES otherwise.  *cursor starts at 0.  Returns true at the end. */

@@ -133,8 +133,7 @@ static bool
 record_take(struct worker *w, struct replica_apply *in, struct store_record *r, bool has_id)
 {
     enum store_merged merged = record_merge(w, r);
-    uint64_t version = r->version, floor, later;
-    uint32_t at;
+    uint64_t version = r->version;
 
     if (merged == STORE_MERGED ? !has_id : merged == STORE_REFUSED) {
         request_dedup_miss(w->node->requests, store_hash(r->key), w->now);
@@ -142,7 +141,8 @@ record_take(struct worker *w, struct replica_apply *in, struct store_record *r, 
     if (merged != STORE_REFUSED || (r->expires != 0 && r->expires <= store_seconds(w->ctx))) {
         return true;
     }
-    store_flush_state(w->node->store, &floor, &at, &later);
+    uint64_t floor = store_flush_floor(w->node->store);
+
     in->floor = version <= floor ? floor : in->floor;
     return false;
 }

@@ -609,12 +609,8 @@ replicate_expire(struct link *l, struct request *r, usec_t now)
 static bool
 flush_is_ours(struct worker *w, uint64_t floor)
 {
-    uint64_t own, later;
-    uint32_t at;
-
     store_observe_version(w->ctx, floor); /* later writes get higher versions */
-    store_flush_state(w->node->store, &own, &at, &later);
-    return floor != 0 && own >= floor;
+    return floor != 0 && store_flush_floor(w->node->store) >= floor;
 }
 
 void

@@ -65,13 +65,6 @@ eviction_report_disconnected(struct link *l)
     }
 }
 
-static void
-presence_set(void *arg, const struct store_record *r, uint8_t class_id)
-{
-    (void)class_id;
-    *(bool *)arg = !r->tombstone;
-}
-
 /* Copies the hashes of the keys that are still absent, and returns their number. */
 static uint16_t
 absent_copy(struct store_ctx *ctx, struct slice hashes, char *out)
@@ -80,10 +73,7 @@ absent_copy(struct store_ctx *ctx, struct slice hashes, char *out)
     uint64_t hash;
 
     while (peer_read_hash(&hashes, &hash) == PEER_OK) {
-        bool is_present = false;
-
-        store_show(ctx, hash, STORE_ANY | STORE_NO_VALUES, presence_set, &is_present);
-        if (!is_present) {
+        if (store_presence_of(ctx, hash) != STORE_HAS_VALUE) {
             peer_write_hash(hash, out + (size_t)count++ * PEER_HASH);
         }
     }

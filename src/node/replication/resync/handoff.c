@@ -65,12 +65,10 @@ handoff_revive(struct worker *w, struct slice key, uint64_t hash)
 static bool
 flush_was_missed(const struct worker *w)
 {
-    uint64_t floor, later;
-    uint32_t at;
+    struct store *s = w->node->store;
 
-    store_flush_state(w->node->store, &floor, &at, &later);
     return w->view->unflushed_at != 0 &&
-           floor > store_version_at(w->node->store, w->view->unflushed_at);
+           store_flush_floor(s) > store_version_at(s, w->view->unflushed_at);
 }
 
 void

@@ -207,23 +207,6 @@ touch_take(struct worker *w, const struct store_record *r)
     return true;
 }
 
-static void
-verdict_keep(void *verdict, const struct store_record *r, uint8_t class_id)
-{
-    (void)r;
-    (void)class_id;
-    *(enum peer_offer_verdict *)verdict = PEER_OFFER_KEEP;
-}
-
-static enum peer_offer_verdict
-verdict_of_audit(struct worker *w, uint64_t hash)
-{
-    enum peer_offer_verdict verdict = PEER_OFFER_GONE;
-
-    store_show(w->ctx, hash, STORE_ANY | STORE_NO_VALUES, verdict_keep, &verdict);
-    return verdict;
-}
-
 static enum peer_offer_verdict
 verdict_on(const struct offer *o, uint16_t number, const struct record *r)
 {
@@ -236,7 +219,8 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         return PEER_OFFER_KEEP;
     }
     if (o->frame->flags & PEER_AUDIT) {
-        return verdict_of_audit(w, hash);
+        return store_presence_of(w->ctx, hash) == STORE_NO_RECORD ? PEER_OFFER_GONE
+                                                                  : PEER_OFFER_KEEP;
     }
     handoff_revive(w, r->key, hash);
     if ((o->frame->flags & PEER_YIELDS) &&
@@ -303,14 +287,11 @@ static void
 offer_apply_flushes(struct offer *o)
 {
     struct worker *w = o->w;
-    uint64_t was, is, later;
-    uint32_t at;
+    uint64_t was = store_flush_floor(w->node->store), flushed = o->head.page.flushed;
 
-    store_flush_state(w->node->store, &was, &at, &later);
     o->shift = replica_apply_page(w, o->in, &o->head.page,
                                   (o->frame->flags & PEER_MISSED_FLUSH) != 0);
-    store_flush_state(w->node->store, &is, &at, &later);
-    if (was < o->head.page.flushed && is >= o->head.page.flushed) {
+    if (was < flushed && store_flush_floor(w->node->store) >= flushed) {
         for (struct link *l = w->peers->first; l; l = l->next) {
             l->gap |= GAP_COMPARE;
         }

@@ -43,27 +43,15 @@ frame_send(struct client *peer, struct peer_frame f, const struct store_record *
 }
 
 static void
-presence_set(void *arg, const struct store_record *r, uint8_t class_id)
-{
-    (void)r;
-    (void)class_id;
-    *(bool *)arg = true;
-}
-
-static void
 rest_on_read(struct worker *w, const struct flash_fetch_note *note, const struct store_record *r,
              enum flash_read_end how)
 {
     struct page_rest *rest = note->arg;
     struct client *peer = rest->deferred.client;
-    bool is_present = false;
 
     /* The other replicas have dropped a key that was evicted during the read. */
-    if (peer && how == FLASH_READ_DONE) {
-        store_show(w->ctx, store_hash(r->key), STORE_ANY | STORE_NO_VALUES, presence_set,
-                   &is_present);
-    }
-    if (is_present) {
+    if (peer && how == FLASH_READ_DONE &&
+        store_presence_of(w->ctx, store_hash(r->key)) != STORE_NO_RECORD) {
         frame_send(peer, (struct peer_frame){ .id = rest->last.id, .first = rest->last.first++ },
                    r);
     }
