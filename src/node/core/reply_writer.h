@@ -10,6 +10,7 @@
 #include "base/err.h"
 #include "node/core/replyq.h"
 #include "node/core/worker.h"
+#include "proto/peer.h"
 #include "types/command.h"
 #include "types/reply.h"
 
@@ -39,6 +40,14 @@ reply_writer_has_room(const struct worker *w, const struct replyq *q)
  * out of memory; the connection must then close. */
 MUST_CHECK bool reply_writer_write(struct worker *w, struct replyq *q, const struct command *c,
                                    const struct reply *r);
+/* Appends a frame for another node. Its body must be in the buffer already, behind the header. */
+static inline void
+reply_writer_frame(struct worker *w, const struct peer_frame *f)
+{
+    peer_write_header(f, w->tx + w->tx_used);
+    w->tx_used += PEER_HEADER + f->body_len;
+}
+
 /* Queues the written bytes. Returns false if out of memory. */
 MUST_CHECK bool reply_writer_flush(struct worker *w, struct replyq *q);
 /* Empties the buffer. Its content must have been sent, copied or dropped. */

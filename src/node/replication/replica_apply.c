@@ -157,9 +157,7 @@ record_lose(struct worker *w, const struct store_record *r)
     if (r->touches != 0) {
         (void)store_do_without(w->ctx, r); /* its note also outdates the earlier expiry times */
     }
-    if (w->node->wal) {
-        wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r->key, r->version);
-    }
+    wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r->key, r->version);
 }
 
 /* A record may have been written under another item_size_max. So its bound is the highest value
@@ -294,9 +292,8 @@ record_decline(struct worker *w, const struct store_record *r)
     if (!(record_is_needless(w, r) ? store_do_without(w->ctx, r) : store_decline(w->ctx, r))) {
         return false;
     }
-    if (w->node->wal) { /* the log may hold an older record that was evicted */
-        wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r->key, r->version);
-    }
+    /* The log may hold an older record that was evicted. */
+    wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r->key, r->version);
     metric_add(&w->metrics, M_COPIES_DECLINED, 1);
     return true;
 }

@@ -272,9 +272,11 @@ void
 wal_buffer_put_gone(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
                     struct slice key, uint64_t version)
 {
-    struct removal_note note = store_key_note(store_of(ctx), key, store_hash(key), version);
+    if (j) {
+        struct removal_note note = store_key_note(store_of(ctx), key, store_hash(key), version);
 
-    wal_buffer_put_removal(j, queue, &note);
+        wal_buffer_put_removal(j, queue, &note);
+    }
 }
 
 void

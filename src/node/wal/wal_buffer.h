@@ -47,7 +47,8 @@ void wal_buffer_put(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
 bool wal_buffer_put_plain(struct wal_buffer *j, unsigned queue, const struct store_txn *t);
 /* Logs the removal of the key with this hash, up to this version. */
 void wal_buffer_put_note(struct wal_buffer *j, unsigned queue, uint64_t hash, uint64_t version);
-/* The same with the key's level, so that recovery casts no needless doubt on other levels. */
+/* The same with the key's level, so that recovery casts no needless doubt on other levels.
+ * j may be NULL. */
 void wal_buffer_put_gone(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
                          struct slice key, uint64_t version);
 /* Logs a deletion by prefix. */

@@ -159,8 +159,7 @@ copy_fetch_on_frame(struct link *l, const struct peer_frame *f, struct slice bod
     if (f->type == PEER_LATER || c->view != w->view->number) {
         page_pull_cancel(w, &c->pull);
         page_pull_postpone(&c->pull, now);
-    } else if (!(f->type == PEER_PART ? page_pull_on_part : page_pull_on_records)(l, &c->pull, f,
-                                                                                  body)) {
+    } else if (!page_pull_on_frame(l, &c->pull, f, body)) {
         return false;
     } else if (page_pull_has_reply(&c->pull) && page_pull_advance(l, &c->pull, now) &&
                c->takeover == TAKEOVER_RUNS) {

@@ -320,8 +320,7 @@ key_lookup_serve(struct client *d, const struct peer_frame *f, struct slice body
     }
     struct peer_frame reply = peer_control_write_found(&found);
 
-    peer_write_header(&reply, w->tx + w->tx_used);
-    w->tx_used += PEER_HEADER + reply.body_len;
+    reply_writer_frame(w, &reply);
     metric_add(&w->metrics, M_HINT_BYTES, PEER_HEADER + reply.body_len);
     return true;
 }

@@ -69,14 +69,6 @@ doubts_to_ignore(const struct offer *o, const struct record *r, uint64_t hash)
     return o->frame->flags & PEER_PRESENT ? STORE_DOUBTS_LEARNED : 0;
 }
 
-static void
-removal_log(const struct worker *w, const struct store_record *r)
-{
-    if (w->node->wal) {
-        wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r->key, r->version);
-    }
-}
-
 /* This node lacks the key and refuses the record, but a replica may have a value that is older. The
  * sender has none, and a note of that removal could make it doubt its own version later. */
 static void
@@ -119,7 +111,7 @@ record_decline(struct worker *w, enum arrival how, struct store_record r)
     if (!store_decline(w->ctx, &r)) {
         return false;
     }
-    removal_log(w, &r);
+    wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r.key, r.version);
     return true;
 }
 
@@ -248,7 +240,7 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         return PEER_OFFER_DROP;
     case STORE_REFUSED:
         if (here.expires != 0 && here.expires <= store_seconds(w->ctx)) {
-            removal_log(w, &here);
+            wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r->key, r->version);
             older_values_remove(o, r);
         }
         return PEER_OFFER_DROP;
@@ -344,7 +336,6 @@ handoff_server_run(struct client *d, struct replica_apply *in, const struct peer
         d->closing = d->broken = true;
         return true;
     }
-    peer_write_header(&answer, out);
-    w->tx_used += PEER_HEADER + answer.body_len;
+    reply_writer_frame(w, &answer);
     return true;
 }

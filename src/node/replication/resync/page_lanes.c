@@ -157,7 +157,7 @@ page_lanes_on_frame(struct link *l, struct page_lanes *all, const struct peer_fr
         a->state = all->is_ending ? LANE_ENDED : LANE_RUNS;
         return true;
     }
-    if (!(f->type == PEER_PART ? page_pull_on_part : page_pull_on_records)(l, &a->pull, f, body)) {
+    if (!page_pull_on_frame(l, &a->pull, f, body)) {
         return false;
     }
     if (!page_pull_has_reply(&a->pull)) {

@@ -126,16 +126,22 @@ wanted_strike(struct replica_apply *in, uint64_t count)
 }
 
 bool
-page_pull_on_records(struct link *l, struct page_pull *p, const struct peer_frame *f,
-                     struct slice body)
+page_pull_on_frame(struct link *l, struct page_pull *p, const struct peer_frame *f,
+                   struct slice body)
 {
-    bool refused = false;
+    struct worker *w = l->peers->worker;
+    bool unused = false;
 
-    if (replica_apply_records(l->peers->worker, &p->applier, f, body, p->how, &refused) ==
-        REPLICA_APPLY_BAD) {
+    p->bytes += f->body_len;
+    if (f->type == PEER_PART) {
+        if (w->flash) {
+            flash_admit_note_growth(w, body.len);
+        }
+        return replica_apply_part(w, &p->applier, f, body, &unused) != REPLICA_APPLY_BAD;
+    }
+    if (replica_apply_records(w, &p->applier, f, body, p->how, &unused) == REPLICA_APPLY_BAD) {
         return false;
     }
-    p->bytes += f->body_len;
     if (f->cursor == 0 && !(f->flags & PEER_LAST)) {
         return true; /* the page goes on */
     }
@@ -152,19 +158,6 @@ page_pull_on_records(struct link *l, struct page_pull *p, const struct peer_fram
     p->refused_at = 0;
     p->is_page = true;
     return true;
-}
-
-bool
-page_pull_on_part(struct link *l, struct page_pull *p, const struct peer_frame *f,
-                  struct slice body)
-{
-    bool known;
-
-    if (l->peers->worker->flash) {
-        flash_admit_note_growth(l->peers->worker, body.len);
-    }
-    p->bytes += f->body_len;
-    return replica_apply_part(l->peers->worker, &p->applier, f, body, &known) != REPLICA_APPLY_BAD;
 }
 
 bool

@@ -54,11 +54,9 @@ usec_t page_pull_charge(struct node *n, int64_t bytes, usec_t from);
 /* Returns the earliest time for the next request, after a reply of that size. */
 usec_t page_pull_pause(const struct link *l, const struct page_pull *p, size_t bytes, usec_t now);
 
-/* Merge RECORDS or a PART of the awaited reply. Return false if the frame is malformed. */
-bool page_pull_on_records(struct link *l, struct page_pull *p, const struct peer_frame *f,
-                          struct slice body);
-bool page_pull_on_part(struct link *l, struct page_pull *p, const struct peer_frame *f,
-                       struct slice body);
+/* Merges RECORDS or a PART of the awaited reply. Returns false if the frame is malformed. */
+bool page_pull_on_frame(struct link *l, struct page_pull *p, const struct peer_frame *f,
+                        struct slice body);
 /* True if the reply is complete, with all long values. */
 static inline bool
 page_pull_has_reply(const struct page_pull *p)

@@ -1,6 +1,7 @@
 #include "node/replication/resync/page_server.h"
 #include "cluster/view.h"
 #include "node/core/bulkq.h"
+#include "node/core/reply_writer.h"
 #include "node/replication/copies/copy_role.h"
 #include "node/replication/resync/page_rest.h"
 #include "node/replication/resync/page_scan.h"
@@ -318,9 +319,7 @@ page_server_run(struct client *d, const struct peer_frame *f, struct slice body,
     }
     p.query.target = view_find(w->view, p.query.resync.from);
     if (!page_write(&p, body, heard)) {
-        peer_write_header(&(struct peer_frame){ .type = PEER_LATER, .id = f->id },
-                          w->tx + w->tx_used);
-        w->tx_used += PEER_HEADER;
+        reply_writer_frame(w, &(struct peer_frame){ .type = PEER_LATER, .id = f->id });
     }
     return true;
 }

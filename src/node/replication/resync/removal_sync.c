@@ -1,5 +1,6 @@
 #include "node/replication/resync/removal_sync.h"
 #include "cluster/view.h"
+#include "node/core/reply_writer.h"
 #include "node/peer/peers.h"
 #include "node/replication/invalidation.h"
 #include "node/replication/prefix_sync.h"
@@ -111,8 +112,7 @@ removal_sync_write(struct worker *w, uint16_t to, uint64_t id, uint64_t *cursor)
     char *head = w->tx + w->tx_used;
     bool is_last = body_fill(w, &f, head + PEER_HEADER, cursor, (struct receiver){ to, NOTES_MAX });
 
-    peer_write_header(&f, head);
-    w->tx_used += PEER_HEADER + f.body_len;
+    reply_writer_frame(w, &f);
     return is_last;
 }
 
@@ -135,8 +135,7 @@ removal_sync_write_floors(struct worker *w, uint64_t id)
                 f.count++;
             }
         }
-        peer_write_header(&f, head);
-        w->tx_used += PEER_HEADER + f.body_len;
+        reply_writer_frame(w, &f);
     }
 }
 
@@ -153,17 +152,25 @@ floor_read(struct slice *body, struct removal_note *ret)
     return true;
 }
 
+/* Applies the frame's notes or floors, and advances *body. Returns false at a malformed one. */
+static bool
+notes_apply(struct proof *p, struct slice *body)
+{
+    for (uint16_t i = 0; i < p->frame->count; i++) {
+        if (!(p->frame->type == PEER_FLOORS ? floor_read : note_read)(body, &p->note)) {
+            return false;
+        }
+        note_apply(p);
+    }
+    return true;
+}
+
 bool
 removal_sync_learn(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
                    struct slice body)
 {
-    struct proof p = { .w = w, .in = in, .frame = f };
-
-    for (uint16_t i = 0; i < f->count; i++) {
-        if (!(f->type == PEER_FLOORS ? floor_read(&body, &p.note) : note_read(&body, &p.note))) {
-            return false;
-        }
-        note_apply(&p);
+    if (!notes_apply(&(struct proof){ .w = w, .in = in, .frame = f }, &body)) {
+        return false;
     }
     store_observe_version(w->ctx, f->clock);
     return body.len == 0;
@@ -200,19 +207,6 @@ removal_sync_push(struct link *l, uint64_t id, uint64_t *cursor, bool *ret_is_la
     return link_send_frame(l, &f, body);
 }
 
-/* Returns false if the body is malformed. */
-static bool
-notes_apply(struct proof *p, struct slice body)
-{
-    for (uint16_t i = 0; i < p->frame->count; i++) {
-        if (!note_read(&body, &p->note)) {
-            return false;
-        }
-        note_apply(p);
-    }
-    return body.len == 0;
-}
-
 /* An empty page acknowledges the notes of a repair. */
 static void
 page_write_empty(struct worker *w, uint64_t id)
@@ -222,9 +216,8 @@ page_write_empty(struct worker *w, uint64_t id)
         .type = PEER_RECORDS, .flags = PEER_LAST, .id = id, .body_len = PEER_PAGE_HEAD
     };
 
-    peer_write_header(&f, w->tx + w->tx_used);
     peer_write_page(&page, w->tx + w->tx_used + PEER_HEADER);
-    w->tx_used += PEER_HEADER + PEER_PAGE_HEAD;
+    reply_writer_frame(w, &f);
 }
 
 void
@@ -242,10 +235,8 @@ removal_sync_serve(struct client *d, struct replica_apply *in, const struct peer
         (void)invalidation_send(peers_at(w->peers, view_find(v, f->to)), f, body.ptr);
     } else if (is_repair &&
                (f->ring != v->ring_digest || worker_is_blocked(w) || replicate_has_backlog(w))) {
-        peer_write_header(&(struct peer_frame){ .type = PEER_LATER, .id = f->id },
-                          w->tx + w->tx_used);
-        w->tx_used += PEER_HEADER;
-    } else if (!notes_apply(&p, body)) {
+        reply_writer_frame(w, &(struct peer_frame){ .type = PEER_LATER, .id = f->id });
+    } else if (!notes_apply(&p, &body) || body.len != 0) {
         d->closing = d->broken = true;
     } else if (is_repair) {
         stand_in_note_removals(w, f->origin);

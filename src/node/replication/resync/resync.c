@@ -286,7 +286,7 @@ resync_on_chunk(struct link *l, const struct peer_frame *f, struct slice body, u
     if (page_lanes_await(l->resync->lanes, f->id)) {
         return lanes_on_frame(l, f, body, now);
     }
-    if (!page_pull_on_part(l, &l->resync->pull, f, body)) {
+    if (!page_pull_on_frame(l, &l->resync->pull, f, body)) {
         return false;
     }
     resync_went_on(l, now);
@@ -377,7 +377,7 @@ resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, us
     if (l->resync->repair_until != 0) {
         return repair_on_page(l, f, body, now);
     }
-    if (!page_pull_on_records(l, p, f, body)) {
+    if (!page_pull_on_frame(l, p, f, body)) {
         return false;
     }
     if (p->is_page && p->is_last && !l->resync->has_removals) {
