@@ -38,9 +38,9 @@ prefix_sync_apply(struct worker *w, const struct removal_note *note)
 static bool
 rules_send(struct link *l)
 {
-    struct peer_frame f = {
-        .type = PEER_REMOVALS, .flags = PEER_RELAYED | PEER_PREFIXES, .to = l->node
-    };
+    struct peer_frame f = { .type = PEER_REMOVALS,
+                            .flags = PEER_RELAYED | PEER_PREFIXES,
+                            .to = l->node };
     char body[STORE_REMOVALS_MAX * BLOCK_NOTE];
     struct store_removals some;
     uint64_t cursor = 0;

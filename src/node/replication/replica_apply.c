@@ -395,18 +395,20 @@ primary_ignores_touches(const struct worker *w, struct slice key)
     return primary != VIEW_NO_NODE && !member_can(&w->view->node[primary].info, CAN_TOUCHES);
 }
 
-static struct arrival_receiver
-receiver_of(const struct worker *w, struct slice key)
+static void
+record_set_policy(const struct worker *w, enum arrival how, struct store_record *r)
 {
     const struct view *v = w->view;
-
-    return (struct arrival_receiver){
-        .role = v && v->self != VIEW_NO_NODE ? copy_role_as_owner(v, key, store_hash(key))
+    struct arrival_receiver to = {
+        .role = v && v->self != VIEW_NO_NODE ? copy_role_as_owner(v, r->key, store_hash(r->key))
                                              : COPY_ROLE_NONE,
-        .keeps_copies = write_level_of_key(w->node->settings, key) != WRITE_LEVEL_ONE,
+        .keeps_copies = write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE,
         .has_steady_ages = v && !v->was_away,
         .ring_changes = v && v->next != v->ring,
     };
+
+    arrival_set_policy(how, to, r);
+    r->outranks_touches = primary_ignores_touches(w, r->key);
 }
 
 /* Returns the version at which the records of a relay were current. Their primary has just judged
@@ -464,8 +466,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         struct store_record here = record_convert_to_store(w->node->store, &r, shift);
 
         here.as_of = page.as_of;
-        here.outranks_touches = primary_ignores_touches(w, r.key);
-        arrival_set_policy(from.how, receiver_of(w, r.key), &here);
+        record_set_policy(w, from.how, &here);
         if (told && w->node->wal && wal_buffer_is_read_only(w->node->wal)) {
             record_lose(w, &here);
             *ret_refused = true;

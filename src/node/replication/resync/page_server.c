@@ -52,9 +52,13 @@ page_header(const struct page *p, uint64_t cursor, bool last)
     size_t cost =
         1 + p->scanned / SCANNED_PER_USEC + p->shown / RECORDS_PER_USEC + p->bytes / BYTES_PER_USEC;
 
-    return (struct peer_frame){ .type = PEER_RECORDS, .flags = last ? PEER_LAST : 0,
-                                .id = p->asked->id, .cursor = cursor, .first = p->first,
-                                .count = p->count, .cost_usec = (uint32_t)cost };
+    return (struct peer_frame){ .type = PEER_RECORDS,
+                                .flags = last ? PEER_LAST : 0,
+                                .id = p->asked->id,
+                                .cursor = cursor,
+                                .first = p->first,
+                                .count = p->count,
+                                .cost_usec = (uint32_t)cost };
 }
 
 static void
