@@ -403,7 +403,7 @@ node_end(struct node *n)
                                         &c->out.send,
                                         &c->out.sync,
                                         &c->out.tcp,
-                                        &c->out.note, &c->out.changes,
+                                        &c->out.note, &c->out.changed,
                                         &c->packet->message,
                                         &c->packet->info,
                                         &c->majority->heard,
@@ -444,7 +444,7 @@ node_copy(const struct node *was)
     c = membership_whole_link(&n->whole);
     c->swim = &n->swim;
     c->out.bytes = (struct buf){ 0 };
-    c->others->absent = c->out.send = c->out.sync = c->out.tcp = c->out.note = c->out.changes =
+    c->others->absent = c->out.send = c->out.sync = c->out.tcp = c->out.note = c->out.changed =
         c->packet->message = c->packet->info = (struct membership_list){ 0 };
     c->barrier->confirmed = ids_copy(c, &was->whole.handle.barrier->confirmed);
     c->barrier->neighbours = ids_copy(c, &was->whole.handle.barrier->neighbours);

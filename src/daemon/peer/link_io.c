@@ -536,7 +536,7 @@ links_give_evidence(struct link_io *all, struct peers *p, usec_t now)
     all->evidence_at = now + EVIDENCE_EVERY;
     for (const struct wire *w = all->first; w != NULL; w = w->next) {
         if (link_lag(w->link, now) >= LINK_LAG && stream_is_losing(&w->stream, LINK_LAG)) {
-            p->lossy_until = now + LINK_CONGESTED_FOR;
+            p->lossy_until = w->link->lossy_until = now + LINK_CONGESTED_FOR;
         }
     }
     while (peers_next_evidence(p, now, &id, &what)) {

@@ -72,15 +72,17 @@ change_take(struct membership *c, const struct swim_change *ch, usec_t now)
     struct swim_member m = { 0 };
     bool known = swim_member_find(c->swim, ch->id, &m);
     bool matters = !known || ch->kind != SWIM_CHANGED || view_cares(c, m.info);
-    struct swim_change *queued = membership_list_add(c, &c->out.changes, sizeof *queued);
+    node_id *changed = membership_list_add(c, &c->out.changed, sizeof *changed);
     struct membership_event *n = NULL;
 
     if (change_metric[ch->kind] != METRICS) {
         metric_add(c->metrics, change_metric[ch->kind], 1);
     }
-    if (queued) {
-        *queued = *ch;
+    if (changed) {
+        *changed = ch->id;
     }
+    c->out.has_lost_member |= ch->kind == SWIM_SUSPECTED || ch->kind == SWIM_DIED;
+    c->out.was_dead |= ch->kind == SWIM_SELF_REFUTED && ch->is_dead;
     if (known && c->crypto) {
         gossip_crypto_set_run(c->crypto, ch->id, m.info->nonce);
     }

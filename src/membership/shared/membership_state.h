@@ -37,7 +37,9 @@ struct membership_outbox {
     struct buf votes;            /* to save */
     usec_t wake_at;              /* of all timers except swim's */
     /* Kept until a step has acted on it. */
-    struct membership_list changes; /* struct swim_change: for the parts that act on them */
+    struct membership_list changed; /* node_id: members that SWIM has news of */
+    bool has_lost_member;           /* one of them is suspected or dead */
+    bool was_dead;                  /* this node has refuted its death */
     bool view_stale;                /* a new view is needed, */
     usec_t view_next;               /* ... at this time or later, */
     usec_t view_soon;               /* ... or at this one after a member has died */

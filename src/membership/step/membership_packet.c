@@ -23,21 +23,21 @@
 void
 membership_packet_follow_members(struct membership *c, usec_t now)
 {
-    for (size_t i = 0; i < c->out.changes.count; i++) {
-        struct swim_change ch = ((struct swim_change *)c->out.changes.items)[i];
-        struct swim_member m;
+    struct swim_member m;
 
-        if (ch.kind == SWIM_SUSPECTED || ch.kind == SWIM_DIED) {
-            membership_majority_poll(c, now);
-        }
-        if (ch.kind == SWIM_SELF_REFUTED && ch.is_dead && c->anti_entropy->was_away) {
-            membership_anti_entropy_request(c, REASON_DECLARED_DEAD, now);
-        }
-        if (swim_member_find(c->swim, ch.id, &m)) {
+    if (c->out.has_lost_member) {
+        membership_majority_poll(c, now);
+    }
+    if (c->out.was_dead && c->anti_entropy->was_away) {
+        membership_anti_entropy_request(c, REASON_DECLARED_DEAD, now);
+    }
+    for (size_t i = 0; i < c->out.changed.count; i++) {
+        if (swim_member_find(c->swim, ((node_id *)c->out.changed.items)[i], &m)) {
             membership_facts_on_member(c, &m);
         }
     }
-    c->out.changes.count = 0;
+    c->out.has_lost_member = c->out.was_dead = false;
+    c->out.changed.count = 0;
 }
 
 /* Appends a rate-limited event. Returns NULL if it is suppressed. */

@@ -122,7 +122,7 @@ membership_free(struct membership *c)
     free(c->out.sync.items);
     free(c->out.tcp.items);
     free(c->out.note.items);
-    free(c->out.changes.items);
+    free(c->out.changed.items);
     free(c->packet->message.items);
     free(c->packet->info.items);
     free(c);

@@ -40,7 +40,7 @@ find_lagging(const struct client *client)
     for (unsigned i = 0; i < w->peers->at_count; i++) {
         const struct link *l = w->peers->at[i];
 
-        if (l != NULL && !w->view->node[i].is_demoted &&
+        if (l != NULL && w->now < l->lossy_until && !w->view->node[i].is_demoted &&
             link_lag(l, w->now) >= (is_suspect ? LINK_LAG : LINK_LATE) &&
             (is_suspect || l->copies.flight >= FLOW_WINDOW_MIN)) {
             return l;
@@ -71,7 +71,9 @@ bool
 overload_network_wait_is_over(struct client *client)
 {
     const struct worker *w = client->worker;
-    bool gives_up = w->node->overload.reconnects_until - w->now > USEC_PER_SEC;
+    /* A flood loses packets all the time. An earlier loss has nothing to do with this lag. */
+    bool gives_up = w->node->overload.reconnects_until - w->now > USEC_PER_SEC &&
+                    w->peers->lossy_until - LINK_CONGESTED_FOR > client->active - REFUSAL_WAIT;
 
     client->is_overdue = w->now - client->active >= (gives_up ? REFUSAL_WAIT : link_timeout(w)) ||
                          client->is_gone || w->buffers.level >= BUFFER_CRITICAL;

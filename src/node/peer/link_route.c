@@ -386,7 +386,8 @@ report_step(struct link *l, usec_t now)
     }
     /* A flood of reconnects starves working links too, and a failover would lose writes. */
     if (r->waits_since == 0 || r->run != n->info.nonce ||
-        l->peers->worker->node->overload.reconnects_until - now > USEC_PER_SEC ||
+        (l->peers->worker->node->overload.reconnects_until - now > USEC_PER_SEC &&
+         now < l->peers->lossy_until) ||
         r->waits_since < peers_awake_since(l->peers, now)) {
         r->waits_since = now;
         r->run = n->info.nonce;

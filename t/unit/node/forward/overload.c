@@ -401,7 +401,8 @@ lag(bool is_lossy)
         SAY(&bulk, "set %s 0 0 %d\r\n%*d\r\n", local, VALUE, VALUE, 1);
     }
     mesh_wait(&mesh, LINK_LATE + LINK_LAG);
-    mesh.node[0].worker->peers->lossy_until = is_lossy ? INT64_MAX : 0;
+    mesh.node[0].worker->peers->lossy_until = mesh.wire[0][1].link->lossy_until =
+        is_lossy ? mesh.node[0].now + LINK_CONGESTED_FOR : 0;
 }
 
 static void
@@ -429,6 +430,27 @@ Test(overload, remote_bulk_write_does_not_wait_for_copies_without_packet_loss)
 {
     lag(false);
     write_long_value(&other);
+    cr_expect(has_got(&other, "STORED\r\n"));
+}
+
+Test(overload, remote_bulk_write_does_not_wait_for_a_paused_node_beside_another_lossy_link)
+{
+    lag(true);
+    mesh.wire[0][1].link->lossy_until = 0;
+    write_long_value(&other);
+    cr_expect(has_got(&other, "STORED\r\n"));
+}
+
+Test(overload, bulk_write_among_reconnects_is_not_refused_for_an_earlier_loss)
+{
+    lag(true);
+    mesh.node[0].worker->peers->lossy_until -= 2 * USEC_PER_SEC;
+    write_long_value(&other);
+    for (unsigned i = 0; i < 16; i++) {
+        overload_log_add_reconnect(mesh.node[0].node, mesh.node[0].now);
+    }
+    release();
+    mesh_wait(&mesh, 20 * USEC_PER_MSEC);
     cr_expect(has_got(&other, "STORED\r\n"));
 }
 

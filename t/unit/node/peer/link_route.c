@@ -259,8 +259,9 @@ Test(link_route, peer_without_any_route_is_reported_until_it_answers)
 Test(link_route, silence_during_a_flood_of_reconnects_is_not_held_against_the_peer)
 {
     l->peers->worker->node->overload.reconnects_until = INT64_MAX;
+    l->peers->lossy_until = INT64_MAX;
     cr_expect(eq(str, reports(7), "......."));
-    l->peers->worker->node->overload.reconnects_until = 0;
+    l->peers->lossy_until = 0; /* a broken link causes reconnects too, but acknowledges nothing */
     cr_expect(eq(str, reports(7), "....xxx"));
 }
 
