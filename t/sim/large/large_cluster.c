@@ -2,6 +2,7 @@
 #include "../swim/swim_cluster.h"
 #include "base/hash.h"
 #include "cluster/swim_impl.h"
+#include "membership/step/membership_view.h"
 #include "membership/step/membership_whole.h"
 #include "settings/write_level.h"
 #include <assert.h>
