@@ -1,7 +1,7 @@
 /*
  * membership_saved.h - holds what this node's files say about its last run.
  *
- * membership_file.c reads and writes that, and membership_restore.h decides by it.
+ * membership_file.c reads and writes that, and membership_restore.c decides by it.
  */
 #pragma once
 #include "membership/knowledge/membership_rings.h"

@@ -210,7 +210,7 @@ struct link {
     struct link_stats_row *row;        /* of "stats peers" */
     struct flow_window     window[FLOW_WINDOW_CLASSES]; /* of its commands */
     struct flow_window     copies;     /* of its records at level one */
-    usec_t            lossy_until; /* it has lately lost packets while they were late */
+    usec_t                 lossy_until; /* it has lately lost packets while its copies were late */
     bool                   has_paced;  /* replies at level one may wait for those */
     struct link_route      route;
     struct link_pace       pace;
