@@ -90,9 +90,8 @@ membership_disk_step(struct membership *c, usec_t now)
 {
     const struct consensus_status *s = consensus_status(c->consensus);
 
-    if (c->disk->unsaved != s->unsaved && now >= c->disk->note_next) {
-        c->disk->note_next = now + MEMBERSHIP_NOTE_EVERY;
-        (void)membership_note_add(c, MEMBERSHIP_SLOW_DISK);
+    if (c->disk->unsaved != s->unsaved && membership_may_note(&c->disk->note_next, now)) {
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_SLOW_DISK);
     }
     c->disk->unsaved = s->unsaved;
     if (c->disk->given == s->save) {

@@ -15,11 +15,7 @@ placement_check(struct membership *c, const struct ring_entry *op)
 
     if (terms.next_placement != c->self.asks.of[CLUSTER_SET_PLACEMENT] ||
         terms.next_replicas != c->self.asks.of[CLUSTER_SET_REPLICAS]) {
-        struct membership_event *n = membership_note_add(c, MEMBERSHIP_PLACEMENT);
-
-        if (n) {
-            n->op = *op;
-        }
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_PLACEMENT, .op = *op);
     }
 }
 
@@ -80,16 +76,12 @@ static void
 entry_changed(struct membership *c, const struct ring_entry *before, const struct ring_entry *op,
               bool settled, usec_t now)
 {
-    struct membership_event *n =
-        ring_entry_is_noted(before, op) ? membership_note_add(c, MEMBERSHIP_RING) : NULL;
+    if (ring_entry_is_noted(before, op)) {
+        struct member_info was = { .id = op->node, .client_port = before->client_port };
 
-    if (n) {
-        n->op = *op;
-        n->from = op->proposer;
-        n->on = before->kind == RING_ENTRY_MEMBER && before->run == op->run;
-        n->info.id = op->node;
-        n->info.client_port = before->client_port;
-        memcpy(n->info.host, before->host, sizeof before->host);
+        memcpy(was.host, before->host, sizeof before->host);
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_RING, .op = *op, .from = op->proposer, .info = was,
+                        .on = before->kind == RING_ENTRY_MEMBER && before->run == op->run);
     }
     if (before->kind == RING_ENTRY_MEMBER && op->kind == RING_ENTRY_REMOVED &&
         before->state != RING_JOINING && op->proposer == c->self.id && op->node != c->self.id) {

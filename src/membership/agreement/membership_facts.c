@@ -53,7 +53,7 @@ facts_are_needed(const struct membership *c)
 static void
 facts_use(struct membership *c, bool on)
 {
-    (void)membership_note(c, MEMBERSHIP_FACTS, on);
+    MEMBERSHIP_NOTE(c, MEMBERSHIP_FACTS, .on = on);
     if (on) {
         membership_ring_note_replaced(c, &consensus_status(c->consensus)->ring);
     }
@@ -166,7 +166,7 @@ stall_step(struct membership *c, usec_t now)
     c->self.features ^= CLUSTER_VOTES;
     membership_announce(c, now);
     if (gives_up) {
-        (void)membership_note_add(c, MEMBERSHIP_STALLED);
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_STALLED);
         facts_use(c, true);
     }
     for (size_t i = 1; gives_up && swim_member_at(c->swim, i, &m); i++) {

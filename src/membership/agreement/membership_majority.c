@@ -184,7 +184,7 @@ majority_set(struct membership *c, enum majority_state is)
 
     if (minority != c->majority->is_noted) {
         if (c->life->stage == STOP_NONE) {
-            (void)membership_note(c, MEMBERSHIP_MINORITY, minority);
+            MEMBERSHIP_NOTE(c, MEMBERSHIP_MINORITY, .on = minority);
         }
         metric_set(c->metrics, M_CLUSTER_MINORITY,
                    minority || quorum_status_lacks_majority(c->view));

@@ -378,14 +378,15 @@ changes_note(struct membership *c)
     bool lacks_lease = state->lacks_lease && state->has_leases && !is_early;
 
     if (ring_plan_order(&state->ring, &q->noted_ring) != 0 && state->ring.generation != 0 &&
-        membership_note_add(c, MEMBERSHIP_EPOCH) != NULL) {
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_EPOCH)) {
         q->noted_ring = state->ring;
     }
     if (lacks_lease != q->noted_lack && c->life->stage == STOP_NONE &&
-        membership_note(c, MEMBERSHIP_NO_LEASE, lacks_lease)) {
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_NO_LEASE, .on = lacks_lease)) {
         q->noted_lack = lacks_lease;
     }
-    if (q->holds_ring != q->noted_hold && membership_note(c, MEMBERSHIP_ORPHANED, q->holds_ring)) {
+    if (q->holds_ring != q->noted_hold &&
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_ORPHANED, .on = q->holds_ring)) {
         q->noted_hold = q->holds_ring;
     }
 }

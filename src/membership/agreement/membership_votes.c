@@ -122,7 +122,7 @@ ring_use(struct membership *c, const struct ring_entries *entries,
         store_end_lone_life(c->node->store, ring_entries_find(entries, c->self.id) != NULL, now);
     }
     if (was->generation != 0 && was->cluster != status_of(c)->ring.cluster) {
-        (void)membership_note_add(c, MEMBERSHIP_MERGED);
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_MERGED);
         membership_life_on_merge(c);
         membership_complete_on_merge(c, was->cluster, status_of(c)->ring.cluster);
     }

@@ -30,18 +30,6 @@
 
 /* -- unfinished work --------------------------------------------------------------------------- */
 
-/* m may be NULL. */
-static void
-unfinished_note(struct membership *c, enum membership_unfinished what, const struct member_info *m)
-{
-    struct membership_event *n = membership_note_add(c, MEMBERSHIP_UNFINISHED);
-
-    if (n) {
-        n->change = (int)what;
-        n->info = m ? *m : n->info;
-    }
-}
-
 /* Reports a transfer that has timed out, once, with each node that still copies. */
 static void
 transfer_note(struct membership *c, enum membership_unfinished what)
@@ -55,11 +43,11 @@ transfer_note(struct membership *c, enum membership_unfinished what)
     for (size_t i = 1; what == UNFINISHED_COPY && swim_member_at(c->swim, i, &m); i++) {
         if (m.state < MEMBER_DEAD && m.info->weight > 0 && m.info->phase != PHASE_DRAINING &&
             (m.info->phase < PHASE_UP || m.info->ready != c->view->next_ring_id)) {
-            unfinished_note(c, what, m.info);
+            MEMBERSHIP_NOTE(c, MEMBERSHIP_UNFINISHED, .change = (int)what, .info = *m.info);
         }
     }
     if (c->out.note.count == before) {
-        unfinished_note(c, what, NULL);
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_UNFINISHED, .change = (int)what);
     }
 }
 
@@ -221,7 +209,7 @@ entry_give_up(struct membership *c, usec_t now)
         (has_last_copies(c) || !membership_majority_remains(c) ||
          membership_ring_lacks_quorum(c, true))) {
         membership_life_on(c, LIFE_ON_DRAIN);
-        (void)membership_note_add(c, MEMBERSHIP_DRAINS);
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_DRAINS);
     }
     /* A temporary stop is a failover without the delay of failure detection. */
     membership_request_own(c, CHANGE_GIVE_UP,
@@ -451,17 +439,17 @@ static void
 leave_end(struct membership *c, usec_t now)
 {
     if (c->change->kind != CHANGE_NONE && c->change->last_at == now) {
-        unfinished_note(c, UNFINISHED_RING, NULL); /* the others treat it like a crash */
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_UNFINISHED, .change = UNFINISHED_RING); /* as in a crash */
     }
     if (c->work.unacked > 0 && (membership_replicas(c) > 2 || c->life->stage == STOP_DRAINING)) {
         membership_anti_entropy_request(c, REASON_STOP_UNACKED, now);
     }
     membership_life_end(c);
-    if (quorum_keys_need_entry(c)) {
-        unfinished_note(c, UNFINISHED_QUORUM, NULL); /* the others give up a node that has left */
+    if (quorum_keys_need_entry(c)) { /* the others would give up a node that has left */
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_UNFINISHED, .change = UNFINISHED_QUORUM);
     } else if (c->life->stops_early && c->saved->has_records &&
                write_level_uses_quorum(c->settings)) {
-        unfinished_note(c, UNFINISHED_JOIN, NULL);
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_UNFINISHED, .change = UNFINISHED_JOIN);
     } else {
         membership_swim_step(c, &(struct swim_event){ .kind = SWIM_LEAVE }, now);
     }

@@ -53,7 +53,7 @@ membership_memfile_is_settled(struct membership *c, usec_t now)
             return false;
         } else if (last_run_forget(c, now)) {
             c->memfile->state = MEMFILE_DISCARDS;
-            (void)membership_note(c, MEMBERSHIP_DISCARDS, others_serve);
+            MEMBERSHIP_NOTE(c, MEMBERSHIP_DISCARDS, .on = others_serve);
         }
     }
     if (c->memfile->state != MEMFILE_SETTLED) {

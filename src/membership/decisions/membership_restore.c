@@ -285,7 +285,7 @@ outage_look(struct membership *c, usec_t now)
     }
     if (!c->saved->is_told) {
         if (now >= c->restore->until && !self_is_behind(c)) {
-            (void)membership_note_add(c, MEMBERSHIP_OUTAGE);
+            MEMBERSHIP_NOTE(c, MEMBERSHIP_OUTAGE);
         }
         former_tell(c, now);
         c->restore->until = c->restore->until > merged_at ? c->restore->until : merged_at;
@@ -378,7 +378,7 @@ membership_restore_holds_back(struct membership *c, usec_t now)
     if (c->out.view_stale) {
         membership_wake_by(c, now + USEC_PER_MSEC);
     } else if (!c->restore->is_noted) {
-        c->restore->is_noted = membership_note(c, MEMBERSHIP_BEHIND, true);
+        c->restore->is_noted = MEMBERSHIP_NOTE(c, MEMBERSHIP_BEHIND, .on = true);
     }
     return true;
 }
@@ -427,7 +427,7 @@ newcomer_look(struct membership *c, usec_t now)
             restore_ask(c, &m.info->addr, now);
             membership_wake_by(c, c->restore->ask_at);
         } else if (!c->restore->is_noted) {
-            c->restore->is_noted = membership_note(c, MEMBERSHIP_AWAITS, true);
+            c->restore->is_noted = MEMBERSHIP_NOTE(c, MEMBERSHIP_AWAITS, .on = true);
         }
     }
     return result;

@@ -20,12 +20,9 @@ static void
 slow_note(struct membership *c, enum membership_slow_change change, node_id id, usec_t time)
 {
     const struct member_info *m = membership_find(c, id);
-    struct membership_event *n = m ? membership_note_add(c, MEMBERSHIP_SLOW) : NULL;
 
-    if (n) {
-        n->change = (int)change;
-        n->info = *m;
-        n->ahead = time;
+    if (m) {
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_SLOW, .change = (int)change, .info = *m, .ahead = time);
     }
 }
 

@@ -49,7 +49,6 @@ membership_takeover_is_due(struct membership *c, usec_t now)
     usec_t moved = c->deadline->moved_at > t->began ? c->deadline->moved_at : t->began;
     usec_t limit =
         moved + (c->life->stage == STOP_NONE ? SLOW_WAIT : settings_drain_timeout(c->settings) / 2);
-    struct membership_event *n;
 
     if (t->is_given_up || c->work.taken_over - t->earlier >= takers_count(c->view)) {
         return false;
@@ -58,10 +57,7 @@ membership_takeover_is_due(struct membership *c, usec_t now)
         return true;
     }
     t->is_given_up = true;
-    n = membership_note_add(c, MEMBERSHIP_UNFINISHED);
-    if (n) {
-        n->change = UNFINISHED_TAKEOVER;
-    }
+    MEMBERSHIP_NOTE(c, MEMBERSHIP_UNFINISHED, .change = UNFINISHED_TAKEOVER);
     return false;
 }
 

@@ -123,7 +123,7 @@ self_return(struct membership *c, usec_t now)
     c->self.features &= ~(uint64_t)CLUSTER_UNREACHABLE;
     membership_anti_entropy_request(c, REASON_REACHABLE, now);
     membership_announce(c, now);
-    (void)membership_note(c, MEMBERSHIP_UNREACHABLE, false);
+    MEMBERSHIP_NOTE(c, MEMBERSHIP_UNREACHABLE, .on = false);
 }
 
 void
@@ -140,7 +140,7 @@ membership_unreachable_step(struct membership *c, usec_t now)
             membership_life_set_reach(c, UNREACHABLE_GIVES_UP);
             u->give_up_until = now + membership_scale_up(c, GIVE_UP_MAX);
             membership_wake_by(c, now + 1);
-            (void)membership_note(c, MEMBERSHIP_UNREACHABLE, true);
+            MEMBERSHIP_NOTE(c, MEMBERSHIP_UNREACHABLE, .on = true);
         }
         break;
     case UNREACHABLE_GIVES_UP: /* the voters tell only live members of their decision */

@@ -30,25 +30,6 @@ clock_send(struct membership *c, const struct member_info *to, usec_t now)
     membership_send(c, &to->addr, &m, 1);
 }
 
-static void
-clock_note(struct membership *c, enum membership_event_kind kind, const struct member_info *of,
-           usec_t by)
-{
-    struct membership_event *n = membership_note_add(c, kind);
-
-    if (n) {
-        n->info = *of;
-        n->ahead = by;
-    }
-}
-
-static bool
-member_find_here(const struct membership *c, node_id id, struct swim_member *ret)
-{
-    return swim_member_find(c->swim, id, ret) &&
-           (ret->state == MEMBER_ALIVE || ret->state == MEMBER_SUSPECT);
-}
-
 /* A member's writes may have versions that seem older by so much. */
 static void
 lag_note(struct membership *c, node_id from, usec_t lag)
@@ -56,7 +37,7 @@ lag_note(struct membership *c, node_id from, usec_t lag)
     struct swim_member slowest;
 
     if (from == c->clock->slowest || lag > atomic_load(&c->node->skew.lag) ||
-        !member_find_here(c, c->clock->slowest, &slowest)) {
+        !membership_find_live(c, c->clock->slowest, &slowest)) {
         c->clock->slowest = from;
         atomic_store(&c->node->skew.lag, lag > 0 ? lag : 0);
     }
@@ -70,7 +51,7 @@ membership_clock_received(struct membership *c, node_id from, const struct gossi
     struct membership_skew *s = skew_find(c, from);
     struct swim_member peer;
 
-    if (!c->node || !member_find_here(c, from, &peer)) {
+    if (!c->node || !membership_find_live(c, from, &peer)) {
         return;
     }
     ahead = m->stamp - membership_clock_wall(c, node_time(c->node, now));
@@ -81,7 +62,7 @@ membership_clock_received(struct membership *c, node_id from, const struct gossi
     if (max == 0 || llabs(ahead) <= max) {
         if (s) {
             *s = (struct membership_skew){ 0 };
-            clock_note(c, MEMBERSHIP_CLOCK, peer.info, 0);
+            MEMBERSHIP_NOTE(c, MEMBERSHIP_CLOCK, .info = *peer.info, .ahead = 0);
         }
         if (s || m->id == c->self.id) {
             clock_send(c, peer.info, now);
@@ -103,13 +84,13 @@ skew_step(struct membership *c, struct membership_skew *s, usec_t now)
 {
     struct swim_member peer;
 
-    if (!member_find_here(c, s->id, &peer)) {
+    if (!membership_find_live(c, s->id, &peer)) {
         *s = (struct membership_skew){ 0 };
         return;
     }
     if (now >= s->warn_next) {
         s->warn_next = now + WARN_EVERY;
-        clock_note(c, MEMBERSHIP_CLOCK, peer.info, s->ahead);
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_CLOCK, .info = *peer.info, .ahead = s->ahead);
     }
     if (now >= s->send_next) {
         s->send_next = now + COMPARE_EVERY;
@@ -135,15 +116,14 @@ repair_step(struct membership *c, bool is_behind, usec_t now)
         }
         if (now >= c->clock->warn_next) {
             c->clock->warn_next = now + WARN_EVERY;
-            clock_note(c, MEMBERSHIP_FUTURE, &c->self, atomic_load(&k->refused_ahead));
+            MEMBERSHIP_NOTE(c, MEMBERSHIP_FUTURE, .info = c->self, .ahead = k->refused_ahead);
         }
     }
-    if (!membership_is_due(c, c->clock->repair_next, now)) {
-    } else if (!is_behind) {
+    if (membership_is_due(c, c->clock->repair_next, now) && !is_behind) {
         c->clock->repair_next = now + REPAIR_EVERY;
         atomic_fetch_or(&c->node->gap, GAP_MISSED);
         (void)atomic_compare_exchange_strong(&k->refused_at, &at, 0); /* a newer one stays */
-        clock_note(c, MEMBERSHIP_FUTURE, &c->self, 0);
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_FUTURE, .info = c->self);
     }
 }
 

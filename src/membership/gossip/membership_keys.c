@@ -38,15 +38,10 @@ membership_keys_behind(const struct membership *c)
 static void
 ring_use(struct membership *c, const struct keyring *ring, bool brought)
 {
-    struct membership_event *n = membership_note_add(c, MEMBERSHIP_KEYS);
-
     gossip_crypto_set_keyring(c->crypto, ring);
     c->self.keys = keyring_digest(ring);
     c->out.keys_new = c->out.members_moved = c->out.view_stale = true;
-    if (n) {
-        n->on = brought;
-        n->key = ring->key[0].id;
-    }
+    MEMBERSHIP_NOTE(c, MEMBERSHIP_KEYS, .on = brought, .key = ring->key[0].id);
 }
 
 /* Returns 1 if the other key ring is newer, -1 if older, else 0. The digest breaks ties, as

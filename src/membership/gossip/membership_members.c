@@ -42,17 +42,9 @@ view_cares(const struct membership *c, const struct member_info *m)
 static bool
 change_is_noted(struct membership *c, const struct swim_change *ch, bool matters, usec_t now)
 {
-    usec_t *next = ch->kind == SWIM_SELF_REFUTED ? &c->members->accused_next
-                   : ch->kind == SWIM_REFUSED    ? &c->members->refused_next
-                                                 : NULL;
-
-    if (next && now < *next) {
-        return false;
-    }
-    if (next) {
-        *next = now + MEMBERSHIP_NOTE_EVERY;
-    }
-    return ch->kind != SWIM_REPORTED && (ch->kind != SWIM_CHANGED || matters);
+    return ch->kind == SWIM_SELF_REFUTED ? membership_may_note(&c->members->accused_next, now)
+           : ch->kind == SWIM_REFUSED    ? membership_may_note(&c->members->refused_next, now)
+                                         : ch->kind != SWIM_REPORTED && matters;
 }
 
 void
@@ -72,15 +64,11 @@ change_take(struct membership *c, const struct swim_change *ch, usec_t now)
     struct swim_member m = { 0 };
     bool known = swim_member_find(c->swim, ch->id, &m);
     bool matters = !known || ch->kind != SWIM_CHANGED || view_cares(c, m.info);
-    node_id *changed = membership_list_add(c, &c->out.changed, sizeof *changed);
-    struct membership_event *n = NULL;
 
     if (change_metric[ch->kind] != METRICS) {
         metric_add(c->metrics, change_metric[ch->kind], 1);
     }
-    if (changed) {
-        *changed = ch->id;
-    }
+    (void)membership_list_append(c, &c->out.changed, &ch->id, sizeof ch->id);
     c->out.has_lost_member |= ch->kind == SWIM_SUSPECTED || ch->kind == SWIM_DIED;
     c->out.was_dead |= ch->kind == SWIM_SELF_REFUTED && ch->is_dead;
     if (known && c->crypto) {
@@ -92,16 +80,9 @@ change_take(struct membership *c, const struct swim_change *ch, usec_t now)
         c->out.view_next = c->out.view_soon; /* the suspicion may just have caused a view */
     }
     if (change_is_noted(c, ch, matters, now)) {
-        n = membership_note_add(c, MEMBERSHIP_MEMBER);
-    }
-    if (n) {
-        n->change = (int)ch->kind;
-        n->from = ch->from;
-        n->addr = ch->addr;
-        n->info.id = ch->id;
-        if (known) {
-            n->info = *m.info;
-        }
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_MEMBER, .change = (int)ch->kind, .from = ch->from,
+                        .addr = ch->addr,
+                        .info = known ? *m.info : (struct member_info){ .id = ch->id });
     }
 }
 
@@ -121,11 +102,7 @@ membership_swim_step(struct membership *c, const struct swim_event *ev, usec_t n
         membership_call(c, &out.sync[i]);
     }
     for (size_t i = 0; i < out.tcp_count; i++) {
-        struct swim_tcp *t = membership_list_add(c, &c->out.tcp, sizeof *t);
-
-        if (t) {
-            *t = out.tcp[i];
-        }
+        (void)membership_list_append(c, &c->out.tcp, &out.tcp[i], sizeof *out.tcp);
     }
     for (size_t i = 0; i < out.change_count; i++) {
         change_take(c, &out.change[i], now);
@@ -164,14 +141,9 @@ membership_announce_caught_up(struct membership *c, usec_t now)
 void
 membership_members_step(struct membership *c)
 {
-    bool isolated = swim_is_isolated(c->swim);
-    struct membership_event *n =
-        isolated != c->members->is_isolated ? membership_note_add(c, MEMBERSHIP_ISOLATED) : NULL;
-
-    c->out.members_moved |= isolated != c->members->is_isolated;
-    c->members->is_isolated = isolated;
-    if (n) {
-        n->on = isolated;
-        n->info = c->self;
+    if (swim_is_isolated(c->swim) != c->members->is_isolated) {
+        c->members->is_isolated = !c->members->is_isolated;
+        c->out.members_moved = true;
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_ISOLATED, .on = c->members->is_isolated, .info = c->self);
     }
 }

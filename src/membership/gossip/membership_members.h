@@ -12,7 +12,7 @@ struct membership_members {
     usec_t accused_next, refused_next; /* the next such events */
 };
 
-/* The same with a member that has another ring, at a limited rate. */
+/* Requests a push/pull with a member that has another ring, at a limited rate. */
 void membership_fetch(struct membership *c, node_id id, usec_t now);
 /* Runs one swim step and copies its output, which the next step would overwrite. */
 void membership_swim_step(struct membership *c, const struct swim_event *ev, usec_t now);

@@ -282,20 +282,6 @@ caller_is_early(const struct membership *c, node_id id, const struct sender *s)
            (!ring_entries_find(c->saved->rings.used, id) || c->saved->rings.vote.ring.rank == 1);
 }
 
-static void
-stranger_note(struct membership *c, const struct addr *addr, bool by_installation, usec_t now)
-{
-    struct membership_event *n =
-        now >= c->identity->stranger_next ? membership_note_add(c, MEMBERSHIP_STRANGER) : NULL;
-
-    metric_add(c->metrics, M_GOSSIP_STRANGERS, 1);
-    if (n) {
-        n->addr = *addr;
-        n->on = by_installation;
-        c->identity->stranger_next = now + MEMBERSHIP_NOTE_EVERY;
-    }
-}
-
 node_id
 membership_identity_displaced(const struct membership *c, const struct addr *addr, uint64_t nonce)
 {
@@ -328,7 +314,10 @@ membership_identity_admits_state(struct membership *c, const struct membership_c
         return true;
     }
     if (is_other || is_final) {
-        stranger_note(c, caller->source.addr, is_other, now);
+        metric_add(c->metrics, M_GOSSIP_STRANGERS, 1);
+        if (membership_may_note(&c->identity->stranger_next, now)) {
+            MEMBERSHIP_NOTE(c, MEMBERSHIP_STRANGER, .addr = *caller->source.addr, .on = is_other);
+        }
     }
     return false;
 }

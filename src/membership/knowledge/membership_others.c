@@ -187,10 +187,8 @@ absent_since(struct membership *c, node_id id, usec_t now)
             return a[i].since;
         }
     }
-    a = membership_list_add(c, &c->others->absent, sizeof *a);
-    if (a) {
-        *a = (struct absent){ .id = id, .since = now, .seen = true };
-    }
+    (void)membership_list_append(c, &c->others->absent, &(struct absent){ id, now, true },
+                                 sizeof *a);
     return now;
 }
 

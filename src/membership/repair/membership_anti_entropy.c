@@ -97,7 +97,6 @@ void
 membership_anti_entropy_request(struct membership *c, enum membership_reason reason, usec_t now)
 {
     struct membership_anti_entropy *s = c->anti_entropy;
-    struct membership_event *n;
 
     if (reasons[reason].nodes == NODES_OTHERS) {
         s->compare_round++;
@@ -116,10 +115,7 @@ membership_anti_entropy_request(struct membership *c, enum membership_reason rea
         s->ring_missed = true;
     }
     c->out.view_stale = true;
-    n = membership_note_add(c, MEMBERSHIP_COMPARES);
-    if (n) {
-        n->change = (int)reason;
-    }
+    MEMBERSHIP_NOTE(c, MEMBERSHIP_COMPARES, .change = (int)reason);
 }
 
 void

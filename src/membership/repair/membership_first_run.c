@@ -71,7 +71,7 @@ membership_first_run_instruct(struct membership *c, struct view *v)
         c->self.first_run = c->self.nonce;
     } else if (v->lacks_later_writes && c->self.phase != PHASE_JOINING && was < c->self.nonce) {
         c->self.first_run = c->self.nonce; /* it drops its own writes too */
-        (void)membership_note_add(c, MEMBERSHIP_LOST_WRITES);
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_LOST_WRITES);
     }
     c->out.tell_ready |= c->self.first_run != was;
 }

@@ -5,11 +5,7 @@
 void
 membership_call(struct membership *c, const struct addr *addr)
 {
-    struct addr *a = membership_list_add(c, &c->out.sync, sizeof *a);
-
-    if (a) {
-        *a = *addr;
-    }
+    (void)membership_list_append(c, &c->out.sync, addr, sizeof *addr);
 }
 
 usec_t

@@ -71,16 +71,21 @@ membership_list_add(struct membership *c, struct membership_list *l, size_t size
     return (char *)l->items + size * l->count++;
 }
 
+/* Appends a copy of the item. Returns false if out of memory. */
+static inline bool
+membership_list_append(struct membership *c, struct membership_list *l, const void *item,
+                       size_t size)
+{
+    void *added = membership_list_add(c, l, size);
+
+    return added != NULL && memcpy(added, item, size);
+}
+
 /* Adds id to a list of node_id, unless it is there. Returns false if out of memory. */
 static inline bool
 membership_list_put(struct membership *c, struct membership_list *l, node_id id)
 {
-    node_id *added = membership_list_has(l, id) ? &id : membership_list_add(c, l, sizeof id);
-
-    if (added) {
-        *added = id;
-    }
-    return added != NULL;
+    return membership_list_has(l, id) || membership_list_append(c, l, &id, sizeof id);
 }
 
 /* Scales a duration of the profile "lan" to this node's gossip_profile. */
@@ -140,26 +145,18 @@ membership_is_due(struct membership *c, usec_t at, usec_t now)
     return now >= at;
 }
 
-/* Appends an event. Returns NULL if out of memory; only the report is lost then. */
-static inline struct membership_event *
-membership_note_add(struct membership *c, enum membership_event_kind kind)
-{
-    struct membership_event *n = membership_list_add(c, &c->out.note, sizeof *n);
+/* Reports an event: its kind, then designated fields. False if out of memory; only the report is
+ * lost then. */
+#define MEMBERSHIP_NOTE(c, ...)                                                                    \
+    membership_list_append(c, &(c)->out.note, &(struct membership_event){ .kind = __VA_ARGS__ },   \
+                           sizeof(struct membership_event))
 
-    if (n) {
-        *n = (struct membership_event){ .kind = kind };
-    }
-    return n;
-}
-
-/* The same for an event that has no field but "on". Returns false if out of memory. */
+/* True at most once in MEMBERSHIP_NOTE_EVERY. *next is the state of that limit. */
 static inline bool
-membership_note(struct membership *c, enum membership_event_kind kind, bool on)
+membership_may_note(usec_t *next, usec_t now)
 {
-    struct membership_event *n = membership_note_add(c, kind);
+    bool may = now >= *next;
 
-    if (n) {
-        n->on = on;
-    }
-    return n != NULL;
+    *next = may ? now + MEMBERSHIP_NOTE_EVERY : *next;
+    return may;
 }

@@ -40,18 +40,13 @@ membership_packet_follow_members(struct membership *c, usec_t now)
     c->out.changed.count = 0;
 }
 
-/* Appends a rate-limited event. Returns NULL if it is suppressed. */
-static struct membership_event *
-note_limited(struct membership *c, enum membership_event_kind kind, const struct addr *addr,
-             usec_t *next, usec_t now)
+static void
+malformed_note(struct membership *c, const struct addr *from, usec_t now)
 {
-    struct membership_event *n = now >= *next ? membership_note_add(c, kind) : NULL;
-
-    if (n) {
-        n->addr = *addr;
-        *next = now + MEMBERSHIP_NOTE_EVERY;
+    metric_add(c->metrics, M_GOSSIP_BAD, 1);
+    if (membership_may_note(&c->packet->bad_next, now)) {
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_MALFORMED_PACKET, .addr = *from);
     }
-    return n;
 }
 
 /* Counts and reports a datagram that is rejected for missing or bad encryption. */
@@ -65,13 +60,11 @@ seal_refuse(struct membership *c, enum gossip_crypto_result why, uint64_t key,
         [GOSSIP_CRYPTO_BAD_TAG] = M_GOSSIP_FORGED,
         [GOSSIP_CRYPTO_REPLAY] = M_GOSSIP_REPLAYED,
     };
-    struct membership_event *n =
-        note_limited(c, MEMBERSHIP_UNREADABLE_PACKET, from, &c->packet->sealed_next, now);
 
     metric_add(c->metrics, count[why], 1);
-    if (n) {
-        n->change = (int)why;
-        n->key = key;
+    if (membership_may_note(&c->packet->sealed_next, now)) {
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_UNREADABLE_PACKET, .addr = *from, .change = (int)why,
+                        .key = key);
     }
 }
 
@@ -119,38 +112,26 @@ packet_open(struct membership *c, struct membership_source *source, struct gossi
         seal_refuse(c, GOSSIP_CRYPTO_OK, 0, from, now);
         return false;
     }
-    switch (result) {
-    case GOSSIP_CODEC_OK:
-        break;
-    case GOSSIP_CODEC_LABEL:
-    case GOSSIP_CODEC_VERSION:
+    if (result == GOSSIP_CODEC_LABEL || result == GOSSIP_CODEC_VERSION) {
         metric_add(c->metrics, M_GOSSIP_STRANGERS, 1);
-        note_limited(c, MEMBERSHIP_FOREIGN_PACKET, from, &c->packet->foreign_next, now);
-        return false;
-    case GOSSIP_CODEC_END:
-    case GOSSIP_CODEC_SEALED:
-    case GOSSIP_CODEC_MALFORMED:
-        metric_add(c->metrics, M_GOSSIP_BAD, 1);
-        note_limited(c, MEMBERSHIP_MALFORMED_PACKET, from, &c->packet->bad_next, now);
-        return false;
+        if (membership_may_note(&c->packet->foreign_next, now)) {
+            MEMBERSHIP_NOTE(c, MEMBERSHIP_FOREIGN_PACKET, .addr = *from);
+        }
+    } else if (result != GOSSIP_CODEC_OK) {
+        malformed_note(c, from, now);
     }
-    if (!state && !membership_identity_admits_datagram(c, &r->header)) {
+    if (result != GOSSIP_CODEC_OK ||
+        (!state && !membership_identity_admits_datagram(c, &r->header))) {
         return false;
     }
     if (r->header.from != c->self.id && r->header.from != 0) {
         return true;
     }
     /* Packets of an earlier run may be in flight, so only the older process reports a conflict. */
-    if (r->header.nonce > c->self.nonce && now >= c->packet->conflict_next) {
-        struct membership_event *n = membership_note_add(c, MEMBERSHIP_MEMBER);
-
+    if (r->header.nonce > c->self.nonce && membership_may_note(&c->packet->conflict_next, now)) {
         metric_add(c->metrics, M_CLUSTER_CONFLICTS, 1);
-        c->packet->conflict_next = now + MEMBERSHIP_NOTE_EVERY;
-        if (n) {
-            n->change = SWIM_CONFLICT;
-            n->info = c->self;
-            n->addr = *from;
-        }
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_MEMBER, .change = SWIM_CONFLICT, .info = c->self,
+                        .addr = *from);
     }
     return false; /* this node may be one of its own seeds */
 }
@@ -164,20 +145,10 @@ packet_read(struct membership *c, struct gossip_codec_reader *r, size_t max)
 
     c->packet->message.count = c->packet->info.count = 0;
     while ((result = gossip_codec_next(r, &m)) == GOSSIP_CODEC_OK) {
-        struct gossip_message *copy = NULL;
-        struct member_info *info = NULL;
-
-        if (c->packet->message.count < max) {
-            copy = membership_list_add(c, &c->packet->message, sizeof *copy);
-        }
-        if (copy) {
-            *copy = m;
-            info = m.info ? membership_list_add(c, &c->packet->info, sizeof *info) : NULL;
-        }
-        if (info) {
-            *info = *m.info;
-        } else if (copy && m.info) {
-            c->packet->message.count--; /* no memory */
+        if (c->packet->message.count < max &&
+            membership_list_append(c, &c->packet->message, &m, sizeof m) && m.info &&
+            !membership_list_append(c, &c->packet->info, m.info, sizeof *m.info)) {
+            c->packet->message.count--;
         }
     }
     return result == GOSSIP_CODEC_END;
@@ -334,8 +305,7 @@ membership_packet_take(struct membership *c, struct membership_source source, st
         return MEMBERSHIP_PACKET_REJECTED;
     }
     if (!packet_read(c, &r, state ? 4 * CLUSTER_MEMBERS_MAX + 8 : GOSSIP_PACKET_MAX)) {
-        metric_add(c->metrics, M_GOSSIP_BAD, 1);
-        note_limited(c, MEMBERSHIP_MALFORMED_PACKET, from, &c->packet->bad_next, now);
+        malformed_note(c, from, now);
         return MEMBERSHIP_PACKET_REJECTED;
     }
     if (state && !state_is_admitted(c, source, &r.header, now)) {
