@@ -126,7 +126,7 @@ struct membership_out {
     const struct addr                *sync;
     size_t                            sync_count;
     const struct swim_tcp            *tcp;  /* probe these by TCP: membership_probe_answered(),
-                                               or membership_peer_refused() */
+                                               or EVIDENCE_REFUSED */
     size_t                            tcp_count;
     const struct membership_event    *note;
     size_t                            note_count;
@@ -191,19 +191,9 @@ bool membership_admits(const struct membership *c, node_id id, uint64_t nonce,
 /* A process with a member's id has answered a probe by TCP. */
 void membership_probe_answered(struct membership *c, node_id id, uint64_t nonce, usec_t now,
                                struct membership_out *out);
-/* A data link received from a member, or waits for it in vain. */
-void membership_peer_alive(struct membership *c, node_id id, usec_t now,
-                           struct membership_out *out);
-void membership_peer_silent(struct membership *c, node_id id, usec_t now,
-                            struct membership_out *out);
-/* No route of a data link brings an answer from a member, or one does again. */
-void membership_peer_unusable(struct membership *c, node_id id, usec_t now,
-                              struct membership_out *out);
-void membership_peer_usable(struct membership *c, node_id id, usec_t now,
-                            struct membership_out *out);
-/* A member refused the connection of a data link or probe: its process has ended. */
-void membership_peer_refused(struct membership *c, node_id id, usec_t now,
-                             struct membership_out *out);
+/* Reports what a data link or a probe has found out about a member. */
+void membership_evidence(struct membership *c, node_id id, enum member_evidence what, usec_t now,
+                         struct membership_out *out);
 /*
  * A push/pull peer answered, but shares no key with this node or rejects its certificate. A joining
  * node then keeps its data and waits without limit, instead of starting its own cluster.
@@ -214,9 +204,6 @@ bool membership_is_locked_out(const struct membership *c);
 /* True if this node has not served since its start, and must not yet: some keys have no serving
  * owner, but one that ran on after this node, or one with files that this node lacks. */
 bool membership_is_behind(const struct membership *c);
-/* A member has ring entries that this node lacks, or an unknown process answers in its place. */
-void membership_ring_differs(struct membership *c, node_id id, usec_t now,
-                             struct membership_out *out);
 /* Replaces all seeds by the resolved addresses of the setting join. */
 void membership_seeds(struct membership *c, const struct addr *addr, size_t count,
                       usec_t now, struct membership_out *out);

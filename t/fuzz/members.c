@@ -395,16 +395,16 @@ event_bring(struct script *s, uint8_t what, struct membership_out *out)
         membership_probe_answered(s->control, id, (uint64_t)START + id + what / 8 % 2, s->now, out);
         break;
     case 1:
-        membership_peer_alive(s->control, id, s->now, out);
+        membership_evidence(s->control, id, EVIDENCE_HEARD, s->now, out);
         break;
     case 2:
-        membership_peer_silent(s->control, id, s->now, out);
+        membership_evidence(s->control, id, EVIDENCE_SILENT, s->now, out);
         break;
     case 3:
-        membership_peer_refused(s->control, id, s->now, out);
+        membership_evidence(s->control, id, EVIDENCE_REFUSED, s->now, out);
         break;
     case 4:
-        membership_ring_differs(s->control, id, s->now, out);
+        membership_evidence(s->control, id, EVIDENCE_DIFFERS, s->now, out);
         break;
     case 5:
         (void)membership_remove_dead(s->control, id, s->now, out);

@@ -273,7 +273,7 @@ arrive(struct flight *f)
         membership_probe_answered(n->control, id_of(f->from), nonce, world.now, &out);
         break;
     case PROBE_REFUSED:
-        membership_peer_refused(n->control, id_of(f->from), world.now, &out);
+        membership_evidence(n->control, id_of(f->from), EVIDENCE_REFUSED, world.now, &out);
         break;
     case SHUT_OUT:
         membership_locked_out(n->control, world.now, &out);

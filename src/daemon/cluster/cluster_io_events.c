@@ -42,15 +42,6 @@ cluster_io_report(struct cluster_io *g, node_id id, enum member_evidence what)
 static void
 evidence_take(struct cluster_io *g)
 {
-    static void (*const membership_notify[])(struct membership *, node_id, usec_t,
-                                        struct membership_out *) = {
-        [EVIDENCE_HEARD] = membership_peer_alive,
-        [EVIDENCE_SILENT] = membership_peer_silent,
-        [EVIDENCE_REFUSED] = membership_peer_refused,
-        [EVIDENCE_DIFFERS] = membership_ring_differs,
-        [EVIDENCE_UNUSABLE] = membership_peer_unusable,
-        [EVIDENCE_USABLE] = membership_peer_usable,
-    };
     struct evidence taken[CLUSTER_IO_EVIDENCE_MAX];
     struct membership_out out;
     size_t count;
@@ -61,7 +52,7 @@ evidence_take(struct cluster_io *g)
     g->evidence_count = 0;
     pthread_mutex_unlock(&g->lock);
     for (size_t i = 0; i < count; i++) {
-        membership_notify[taken[i].what](g->membership, taken[i].id, g->config.loop->now, &out);
+        membership_evidence(g->membership, taken[i].id, taken[i].what, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
     }
 }

@@ -38,25 +38,29 @@ membership_send_clock(const struct membership *c, usec_t now)
     };
 }
 
-/* Writes the header and, if stamped, the version of the key ring. */
-static size_t
-packet_begin(struct membership *c, size_t at, bool sealed, bool stamped)
+static struct gossip_codec_header
+header_next(struct membership *c, uint64_t run, bool is_sealed)
 {
-    struct gossip_codec_header h = {
-        .label = c->label,
-        .version = GOSSIP_CODEC_FORMAT,
-        .flags = sealed ? GOSSIP_CODEC_FLAG_SEALED : 0,
-        .identity = membership_identity(c),
-        .from = c->self.id,
-        .nonce = c->self.nonce,
-        .sequence = ++c->out.sequence,
-    };
-    size_t len = gossip_codec_write_header(&h, c->out.bytes.ptr + at, c->out.bytes.cap - at);
+    return (struct gossip_codec_header){ .label = c->label,
+                                         .version = GOSSIP_CODEC_FORMAT,
+                                         .flags = is_sealed ? GOSSIP_CODEC_FLAG_SEALED : 0,
+                                         .identity = membership_identity(c),
+                                         .from = c->self.id,
+                                         .nonce = run,
+                                         .sequence = ++c->out.sequence };
+}
+
+/* Writes the header and, if stamped, the version of the key ring. Returns their length. */
+static size_t
+packet_begin(struct membership *c, char *out, bool is_sealed, bool stamped)
+{
+    struct gossip_codec_header h = header_next(c, c->self.nonce, is_sealed);
+    size_t len = gossip_codec_write_header(&h, out, GOSSIP_PACKET_MAX);
 
     if (stamped) {
         struct gossip_message stamp = membership_send_keys_stamp(c);
 
-        len += gossip_codec_write(&stamp, c->out.bytes.ptr + at + len, c->out.bytes.cap - at - len);
+        len += gossip_codec_write(&stamp, out + len, GOSSIP_PACKET_MAX - len);
     }
     return len;
 }
@@ -65,19 +69,15 @@ packet_begin(struct membership *c, size_t at, bool sealed, bool stamped)
 static void
 packet_end(struct membership *c, const struct addr *addr, size_t len, uint64_t key)
 {
-    struct membership_datagram *d;
+    char *packet = c->out.bytes.ptr + c->out.bytes.len;
+    /* The buffer may still move; output_fill() sets the pointer. */
+    struct membership_datagram d = { .addr = *addr };
 
-    if (key != 0) {
-        len = gossip_crypto_seal(c->crypto, key, c->out.sequence,
-                                 c->out.bytes.ptr + c->out.bytes.len, len);
-    }
-    d = len > 0 ? membership_list_add(c, &c->out.send, sizeof *d) : NULL;
-    if (d) {
-        /* The buffer may still move; membership_finish() sets the pointer. */
-        *d = (struct membership_datagram){ .addr = *addr, .bytes = { NULL, len } };
-        c->out.bytes.len += len;
+    d.bytes.len = key != 0 ? gossip_crypto_seal(c->crypto, key, c->out.sequence, packet, len) : len;
+    if (d.bytes.len > 0 && membership_list_append(c, &c->out.send, &d, sizeof d)) {
+        c->out.bytes.len += d.bytes.len;
         metric_add(c->metrics, M_GOSSIP_OUT, 1);
-        metric_add(c->metrics, M_GOSSIP_OUT_BYTES, (int64_t)len);
+        metric_add(c->metrics, M_GOSSIP_OUT_BYTES, (int64_t)d.bytes.len);
     }
 }
 
@@ -98,37 +98,31 @@ membership_send_sealed(struct membership *c, const struct swim_send *s, uint64_t
     size_t i = 0;
 
     do {
-        size_t head, used = 0;
-
         if (!buf_reserve(&c->out.bytes, GOSSIP_PACKET_MAX)) {
             metric_add(c->metrics, M_MALLOC_FAILS, 1);
             return;
         }
-        head = packet_begin(c, c->out.bytes.len, key != 0, stamped);
-        assert(head > 0 && head + (key != 0 ? GOSSIP_CODEC_SEAL : 0) <= GOSSIP_OVERHEAD);
-        for (; i < s->count; i++) {
-            size_t n = gossip_codec_write(
-                &s->message[i], c->out.bytes.ptr + c->out.bytes.len + head + used, room - used);
+        size_t head = packet_begin(c, c->out.bytes.ptr + c->out.bytes.len, key != 0, stamped);
+        char *body = c->out.bytes.ptr + c->out.bytes.len + head;
+        size_t used = 0, n;
 
-            if (n == 0) {
-                break;
-            }
+        assert(head > 0 && head + (key != 0 ? GOSSIP_CODEC_SEAL : 0) <= GOSSIP_OVERHEAD);
+        while (i < s->count && (n = gossip_codec_write(&s->message[i], body + used, room - used))) {
             used += n;
+            i++;
         }
         assert(used > 0 || s->count == 0); /* every message fits a packet */
         if (c->node && used > 0 &&
             (s->message[0].kind == GOSSIP_PING || s->message[0].kind == GOSSIP_ACK)) {
             struct gossip_message time = membership_send_clock(c, c->swim_now);
 
-            used += gossip_codec_write(&time, c->out.bytes.ptr + c->out.bytes.len + head + used,
-                                       room - used);
+            used += gossip_codec_write(&time, body + used, room - used);
         }
         if (used > 0 && s->message[0].kind == GOSSIP_PING && membership_is_voted(c)) {
             struct gossip_message ring = { .kind = GOSSIP_DIGEST,
                                            .digest = membership_ring_origin_digest(c) };
 
-            used += gossip_codec_write(&ring, c->out.bytes.ptr + c->out.bytes.len + head + used,
-                                       room - used);
+            used += gossip_codec_write(&ring, body + used, room - used);
         }
         packet_end(c, &s->addr, head + used, key);
     } while (i < s->count);
@@ -137,14 +131,7 @@ membership_send_sealed(struct membership *c, const struct swim_send *s, uint64_t
 bool
 membership_send_header(struct membership *c, uint64_t run, struct buf *out)
 {
-    struct gossip_codec_header h = {
-        .label = c->label,
-        .version = GOSSIP_CODEC_FORMAT,
-        .identity = membership_identity(c),
-        .from = c->self.id,
-        .nonce = run,
-        .sequence = ++c->out.sequence,
-    };
+    struct gossip_codec_header h = header_next(c, run, false);
 
     return gossip_codec_append_header(&h, out);
 }

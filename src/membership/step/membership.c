@@ -263,7 +263,7 @@ membership_probe_answered(struct membership *c, node_id id, uint64_t nonce, usec
     if (membership_knows(c, id, nonce)) {
         control_event(c, &(struct swim_event){ .kind = SWIM_TCP_ACK, .id = id }, now, out);
     } else {
-        membership_ring_differs(c, id, now, out);
+        membership_evidence(c, id, EVIDENCE_DIFFERS, now, out);
     }
 }
 
@@ -288,46 +288,6 @@ membership_report_progress(struct membership *c, const struct membership_progres
 }
 
 void
-membership_peer_alive(struct membership *c, node_id id, usec_t now, struct membership_out *out)
-{
-    control_event(c, &(struct swim_event){ .kind = SWIM_HEARD, .id = id }, now, out);
-}
-
-void
-membership_peer_silent(struct membership *c, node_id id, usec_t now, struct membership_out *out)
-{
-    control_event(c, &(struct swim_event){ .kind = SWIM_PEER_SILENT, .id = id }, now, out);
-}
-
-static void
-link_event(struct membership *c, node_id id, bool is_usable, usec_t now, struct membership_out *out)
-{
-    membership_begin(c);
-    membership_unreachable_tell(c, id, is_usable);
-    membership_swim_step(c, &(struct swim_event){ .kind = SWIM_TICK }, now);
-    c->is_routine = call_is_routine(c, now);
-    membership_finish(c, now, out);
-}
-
-void
-membership_peer_unusable(struct membership *c, node_id id, usec_t now, struct membership_out *out)
-{
-    link_event(c, id, false, now, out);
-}
-
-void
-membership_peer_usable(struct membership *c, node_id id, usec_t now, struct membership_out *out)
-{
-    link_event(c, id, true, now, out);
-}
-
-void
-membership_peer_refused(struct membership *c, node_id id, usec_t now, struct membership_out *out)
-{
-    control_event(c, &(struct swim_event){ .kind = SWIM_CALL_REFUSED, .id = id }, now, out);
-}
-
-void
 membership_locked_out(struct membership *c, usec_t now, struct membership_out *out)
 {
     membership_begin(c);
@@ -337,11 +297,23 @@ membership_locked_out(struct membership *c, usec_t now, struct membership_out *o
 }
 
 void
-membership_ring_differs(struct membership *c, node_id id, usec_t now, struct membership_out *out)
+membership_evidence(struct membership *c, node_id id, enum member_evidence what, usec_t now,
+                    struct membership_out *out)
 {
+    struct swim_event ev = { .kind = what == EVIDENCE_HEARD     ? SWIM_HEARD
+                                     : what == EVIDENCE_SILENT  ? SWIM_PEER_SILENT
+                                     : what == EVIDENCE_REFUSED ? SWIM_CALL_REFUSED
+                                                                : SWIM_TICK,
+                             .id = id };
+
     membership_begin(c);
-    membership_fetch(c, id, now);
-    membership_swim_step(c, &(struct swim_event){ .kind = SWIM_TICK }, now);
+    if (what == EVIDENCE_DIFFERS) {
+        membership_fetch(c, id, now);
+    } else if (what == EVIDENCE_UNUSABLE || what == EVIDENCE_USABLE) {
+        membership_unreachable_tell(c, id, what == EVIDENCE_USABLE);
+    }
+    membership_swim_step(c, &ev, now);
+    c->is_routine = what != EVIDENCE_DIFFERS && call_is_routine(c, now);
     membership_finish(c, now, out);
 }
 

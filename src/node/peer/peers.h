@@ -172,8 +172,8 @@ void peers_tick(struct peers *p, usec_t now);
 usec_t peers_awake_since(const struct peers *p, usec_t now);
 
 /*
- * Takes the next liveness evidence, for the functions membership_peer_*(). Returns false if there
- * is none. Reports a member as alive at most twice a second, and at once after a silence. Repeats
+ * Takes the next liveness evidence, for membership_evidence(). Returns false if there is
+ * none. Reports a member as alive at most twice a second, and at once after a silence. Repeats
  * a silence every LINK_SILENCE.
  */
 bool peers_next_evidence(struct peers *p, usec_t now, node_id *ret_id,

@@ -479,7 +479,7 @@ conn_refused(struct conn *c)
     if (c->link) {
         link_refused(c->link);
     } else if (c->kind == CONN_PROBE) {
-        membership_peer_refused(h->control, c->id, host_now(h), &out);
+        membership_evidence(h->control, c->id, EVIDENCE_REFUSED, host_now(h), &out);
         host_obey(h, &out);
     }
 }

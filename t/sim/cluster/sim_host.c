@@ -254,19 +254,7 @@ worker_evidence(struct loop *l)
             sim_gateway_on_evidence(h, id, what);
             continue;
         }
-        if (what == EVIDENCE_HEARD) {
-            membership_peer_alive(h->control, id, host_now(h), &out);
-        } else if (what == EVIDENCE_SILENT) {
-            membership_peer_silent(h->control, id, host_now(h), &out);
-        } else if (what == EVIDENCE_DIFFERS) {
-            membership_ring_differs(h->control, id, host_now(h), &out);
-        } else if (what == EVIDENCE_UNUSABLE) {
-            membership_peer_unusable(h->control, id, host_now(h), &out);
-        } else if (what == EVIDENCE_USABLE) {
-            membership_peer_usable(h->control, id, host_now(h), &out);
-        } else {
-            membership_peer_refused(h->control, id, host_now(h), &out);
-        }
+        membership_evidence(h->control, id, what, host_now(h), &out);
         host_obey(h, &out);
     }
 }

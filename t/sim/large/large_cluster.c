@@ -214,7 +214,7 @@ input_handle(struct large_cluster *c, struct membership *m, const struct input *
 
         membership_probe_answered(m, id_of(in->from), known ? known->nonce : 0, c->now, out);
     } else if (in->kind == PROBE_REFUSED) {
-        membership_peer_refused(m, id_of(in->from), c->now, out);
+        membership_evidence(m, id_of(in->from), EVIDENCE_REFUSED, c->now, out);
     } else if (in->kind == STOP || in->kind == DRAIN) {
         membership_leave(m, in->kind == DRAIN, c->now, out);
     } else {

@@ -222,14 +222,14 @@ Test(membership, silent_link_triggers_a_failover)
     struct membership_out out;
 
     cluster(3);
-    membership_peer_alive(world.node[0].control, id_of(1), world.now, &out);
+    membership_evidence(world.node[0].control, id_of(1), EVIDENCE_HEARD, world.now, &out);
     obey(0, &out);
     stop(2);
-    membership_peer_silent(world.node[0].control, id_of(2), world.now, &out);
+    membership_evidence(world.node[0].control, id_of(2), EVIDENCE_SILENT, world.now, &out);
     obey(0, &out);
     pass(1200 * MSEC);
     cr_expect(eq(int, state_at(0, 2), MEMBER_DEAD));
-    membership_peer_alive(world.node[0].control, 424242, world.now, &out);
+    membership_evidence(world.node[0].control, 424242, EVIDENCE_HEARD, world.now, &out);
     obey(0, &out);
     agree(3, 2);
 }
@@ -242,7 +242,7 @@ Test(membership, refused_links)
     cluster(4);
     world.refuses = true;
     stop(2);
-    membership_peer_refused(world.node[0].control, id_of(2), world.now, &out);
+    membership_evidence(world.node[0].control, id_of(2), EVIDENCE_REFUSED, world.now, &out);
     obey(0, &out);
     pass(8 * MSEC);
     for (int i = 0; i < 4; i++) {

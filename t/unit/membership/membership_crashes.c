@@ -56,7 +56,7 @@ Test(membership_crashes, refuted_refusal_is_no_evidence_of_a_crash)
     struct membership_out out;
 
     cluster_with_copies(3);
-    membership_peer_refused(world.node[0].control, id_of(2), world.now, &out);
+    membership_evidence(world.node[0].control, id_of(2), EVIDENCE_REFUSED, world.now, &out);
     obey(0, &out);
     pass(3 * SEC);
     stop(2);

@@ -188,7 +188,7 @@ Test(membership_identity, stranger_ends_the_member_without_a_timeout)
     stop(2);
     start(2);
     seeds(2, 3, 6);
-    membership_ring_differs(world.node[0].control, id_of(2), world.now, &out); /* as a link does */
+    membership_evidence(world.node[0].control, id_of(2), EVIDENCE_DIFFERS, world.now, &out);
     obey(0, &out);
     pass(100 * MSEC);
     expect_cluster("01", "two nodes were refused");

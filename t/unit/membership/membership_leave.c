@@ -287,7 +287,7 @@ Test(membership_leave, node_killed_during_full_shutdown_loses_nothing)
     leave(1);
     pass(MSEC);
     stop(0);
-    membership_peer_refused(world.node[1].control, id_of(0), world.now, &out);
+    membership_evidence(world.node[1].control, id_of(0), EVIDENCE_REFUSED, world.now, &out);
     obey(1, &out);
     pass(MSEC);
     leave(2);

@@ -148,7 +148,7 @@ Test(membership_quorum, change_pauses_only_the_keys_of_that_node)
     for (int i = 0; i < 5; i++) {
         struct membership_out out;
 
-        membership_peer_refused(world.node[i].control, id_of(5), world.now, &out);
+        membership_evidence(world.node[i].control, id_of(5), EVIDENCE_REFUSED, world.now, &out);
         obey(i, &out);
     }
     partition("abaaaa");
@@ -173,7 +173,7 @@ Test(membership_quorum, lease_of_a_node_that_refuses_connections_is_waited_for)
     for (int i = 1; i < 3; i++) {
         struct membership_out out;
 
-        membership_peer_refused(world.node[i].control, id_of(0), world.now, &out);
+        membership_evidence(world.node[i].control, id_of(0), EVIDENCE_REFUSED, world.now, &out);
         obey(i, &out);
     }
     pass(LEASE_TIME / 2);

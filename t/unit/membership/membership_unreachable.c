@@ -16,8 +16,9 @@ report(const char *letters, unsigned seconds)
             struct membership_out out;
 
             if (letters[i] != '.') {
-                (letters[i] == 'x' ? membership_peer_unusable : membership_peer_usable)(
-                    world.node[i].control, id_of(LAST), world.now, &out);
+                membership_evidence(world.node[i].control, id_of(LAST),
+                                    letters[i] == 'x' ? EVIDENCE_UNUSABLE : EVIDENCE_USABLE,
+                                    world.now, &out);
                 obey(i, &out);
             }
         }
