@@ -44,6 +44,9 @@ uint32_t ring_entries_count(const struct ring_entries *o);
 uint64_t ring_entries_digest(const struct ring_entries *o);
 /* Returns the i-th entry by node id, the placement first; i < count. Valid until the next merge. */
 const struct ring_entry *ring_entries_at(const struct ring_entries *o, size_t i);
+/* Moves *at to the next entry, from NULL to the first. Returns false after the last. The entries
+ * must not change meanwhile. */
+bool ring_entries_next(const struct ring_entries *o, const struct ring_entry **at);
 /* Returns a node's entry (0: the placement), or NULL. Valid until the next merge. */
 const struct ring_entry *ring_entries_find(const struct ring_entries *o, node_id node);
 

@@ -402,6 +402,13 @@ ring_entries_at(const struct ring_entries *o, size_t i)
     return &o->op[i];
 }
 
+bool
+ring_entries_next(const struct ring_entries *o, const struct ring_entry **at)
+{
+    *at = *at ? *at + 1 : o->op;
+    return o->count > 0 && *at < o->op + o->count;
+}
+
 const struct ring_entry *
 ring_entries_find(const struct ring_entries *o, node_id node)
 {

@@ -164,9 +164,23 @@ struct swim_member {
     usec_t                    since;
     uint64_t                  incarnation; /* the latest known; that of info may be older */
     enum swim_exit            last_exit;
+    size_t                    next; /* only for swim_member_next() */
 };
 /* Gets the i-th member; 0 is this node, the rest are unordered. Returns false past the end. */
 bool swim_member_at(const struct swim *s, size_t i, struct swim_member *ret);
+/* Visits all members or all others:
+ * for (struct swim_member m = SWIM_OTHERS; swim_member_next(s, &m);) */
+#define SWIM_ALL    { .next = 0 }
+#define SWIM_OTHERS { .next = 1 }
+static inline bool
+swim_member_next(const struct swim *s, struct swim_member *m)
+{
+    size_t i = m->next;
+    bool is_found = swim_member_at(s, i, m);
+
+    m->next = i + 1;
+    return is_found;
+}
 /* Does not find a member that was already dead or left when first seen. Such a member is listed
  * and retried, but the report may come from an isolated node, so no decision rests on it. */
 bool swim_member_find(const struct swim *s, node_id id, struct swim_member *ret);

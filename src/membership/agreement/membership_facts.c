@@ -40,9 +40,7 @@ member_needs_facts(const struct membership *c, const struct swim_member *m)
 static bool
 facts_are_needed(const struct membership *c)
 {
-    struct swim_member m;
-
-    for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_ALL; swim_member_next(c->swim, &m);) {
         if (member_needs_facts(c, &m)) {
             return true;
         }
@@ -138,9 +136,7 @@ tell_step(struct membership *c, usec_t now)
 static bool
 facts_are_shared(const struct membership *c)
 {
-    struct swim_member m;
-
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         if (m.state < MEMBER_DEAD && m.info->ring_digest != c->digest) {
             return false;
         }
@@ -157,7 +153,6 @@ stall_step(struct membership *c, usec_t now)
         membership_scale_up(c, STALL_MAX) * (usec_t)(1 + swim_alive(c->swim) / STALL_NODES);
     bool gives_up = !c->ring->uses_facts && !is_used && c->votes->stalled_at != 0 &&
                     !membership_is_late(c, now) && now - c->votes->stalled_at > stall_max;
-    struct swim_member m;
 
     if (!gives_up && (c->facts->votes_again == 0 || (now < c->facts->votes_again && !is_used))) {
         return;
@@ -169,7 +164,7 @@ stall_step(struct membership *c, usec_t now)
         MEMBERSHIP_NOTE(c, MEMBERSHIP_STALLED);
         facts_use(c, true);
     }
-    for (size_t i = 1; gives_up && swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; gives_up && swim_member_next(c->swim, &m);) {
         if (m.state == MEMBER_ALIVE) {
             membership_call(c, &m.info->addr);
         }

@@ -47,9 +47,7 @@ voters_count(const struct membership *c)
 static bool
 former_voter_is_away(const struct membership *c)
 {
-    struct swim_member m;
-
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         if ((m.state == MEMBER_SUSPECT || m.state == MEMBER_DEAD) && m.info->weight > 0 &&
             !ring_entry_votes(c, ring_entries_find(c->ops, m.info->id))) {
             return true;
@@ -71,8 +69,7 @@ majority_is_here(const struct membership *c, enum vote which)
     size_t voters = voters_count(c), seen = 0, votes = 0;
     bool has_lowest = false;
 
-    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        const struct ring_entry *op = ring_entries_at(c->ops, i);
+    for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
         struct swim_member m;
         bool here;
 
@@ -149,9 +146,7 @@ membership_majority_received(struct membership *c, node_id from, usec_t now)
 static void
 poll_send(struct membership *c)
 {
-    struct swim_member m;
-
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         struct gossip_message ping = { .kind = GOSSIP_PING, .id = m.info->id };
 
         if (m.state != MEMBER_LEFT && m.info->addr.port != 0 &&

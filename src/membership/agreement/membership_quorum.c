@@ -69,9 +69,7 @@ owners_max_of(const struct membership *c, const struct view *v)
         }
         has_witness |= cluster_member_is_witness(&n->info);
     }
-    for (size_t i = 0; has_witness && i < ring_entries_count(c->ops); i++) {
-        const struct ring_entry *op = ring_entries_at(c->ops, i);
-
+    for (const struct ring_entry *op = NULL; has_witness && ring_entries_next(c->ops, &op);) {
         count += op->kind == RING_ENTRY_MEMBER && op->weight > 0 && op->state != RING_JOINING;
     }
     return (uint16_t)count;

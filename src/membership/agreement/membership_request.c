@@ -97,9 +97,7 @@ entry_zone(const struct membership *c, enum ring_state state)
     if (state != RING_UP) {
         return own->zone;
     }
-    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        const struct ring_entry *op = ring_entries_at(c->ops, i);
-
+    for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
         if (op->kind != RING_ENTRY_MEMBER || op->weight == 0 || op->state == RING_REPLACED) {
             continue;
         }

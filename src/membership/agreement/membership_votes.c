@@ -66,9 +66,7 @@ membership_votes_is_premature(const struct membership *c, const struct vote_ring
     bool has_others = false, is_related = false;
     struct swim_member m;
 
-    for (size_t i = 0; i < ring_entries_count(saved); i++) {
-        const struct ring_entry *op = ring_entries_at(saved, i);
-
+    for (const struct ring_entry *op = NULL; ring_entries_next(saved, &op);) {
         if (op->kind != RING_ENTRY_MEMBER || op->weight == 0) {
             continue;
         }
@@ -184,8 +182,7 @@ running_count(const struct membership *c, const struct ring_entries *entries)
 {
     unsigned count = 0;
 
-    for (size_t i = 0; i < ring_entries_count(entries); i++) {
-        const struct ring_entry *op = ring_entries_at(entries, i);
+    for (const struct ring_entry *op = NULL; ring_entries_next(entries, &op);) {
         struct swim_member m;
 
         count += op->kind == RING_ENTRY_MEMBER && op->weight > 0 &&

@@ -165,12 +165,11 @@ members_may_be_minority(const struct membership *c, usec_t now)
 {
     const struct agreement *a = &c->config->agreement;
     struct cluster_values adopted = c->view->config.values;
-    struct swim_member m;
     unsigned gone = 0;
 
     adopted.of[CLUSTER_SET_REPLICAS] = c->view->terms.next_replicas;
     adopted.of[CLUSTER_SET_PLACEMENT] = c->view->terms.next_placement;
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         gone += m.state == MEMBER_LEFT && m.info->weight > 0 && m.info->phase >= PHASE_DRAINING &&
                 m.since >= c->config->asked_at && now - m.since < RESTART_TIME &&
                 (cluster_config_diff(&m.info->asks, &a->target) &

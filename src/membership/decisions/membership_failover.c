@@ -242,8 +242,7 @@ forget_step(struct membership *c, usec_t now)
     c->failover->forget_next = now + membership_scale(c, FORGET_EVERY);
     membership_wake_by(c, c->failover->forget_next);
     after += membership_self_is_lowest(c) ? 0 : c->failover->forget_spread;
-    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        const struct ring_entry *op = ring_entries_at(c->ops, i);
+    for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
         usec_t since = op->kind == RING_ENTRY_MEMBER && op->node != c->self.id
                            ? membership_gone_since(c, op->node, now)
                            : INT64_MAX;
@@ -298,14 +297,13 @@ resync_step(struct membership *c, usec_t now)
     bool taken = now < c->life->taken_until;
     struct addr chosen = { .port = 0 };
     uint64_t others = 0;
-    struct swim_member m;
 
     if (!membership_is_due(c, c->failover->resync_next, now)) {
         return;
     }
     c->failover->resync_next = now + membership_timeout(c, RESYNC_EVERY, 100);
     membership_wake_by(c, c->failover->resync_next);
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         if (m.state == MEMBER_ALIVE && m.info->phase != PHASE_JOINING &&
             (taken || member_may_be_ahead(c, m.info, now)) && rng_below(&c->rng, ++others) == 0) {
             chosen = m.info->addr;

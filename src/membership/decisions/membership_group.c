@@ -12,9 +12,7 @@
 static bool
 group_is_possible(const struct membership *c)
 {
-    struct swim_member m;
-
-    for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_ALL; swim_member_next(c->swim, &m);) {
         if (m.state < MEMBER_DEAD && !member_can(m.info, CAN_GROUP_JOINS)) {
             return false;
         }
@@ -31,8 +29,7 @@ membership_group_is_caught_up(const struct membership *c, const struct member_in
 static bool
 group_is_caught_up(const struct membership *c)
 {
-    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        const struct ring_entry *op = ring_entries_at(c->ops, i);
+    for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
         struct swim_member m;
 
         if (membership_entry_is_joining(op) &&

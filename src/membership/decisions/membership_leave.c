@@ -71,9 +71,7 @@ stop_is_for_good(const struct membership *c)
 static bool
 others_can_keep(const struct membership *c)
 {
-    struct swim_member m;
-
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
         bool saves = keeps_records(c) && cluster_entry_is_serving(op) && op->state == RING_UP;
 
@@ -113,9 +111,8 @@ copies_are_due(const struct membership *c)
 {
     bool others_serve = membership_others_serve(c);
     unsigned copying = 0, suspected = 0;
-    struct swim_member m;
 
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
         bool returns = m.info->phase < PHASE_UP &&
                        (!others_serve || (op && op->state == RING_SYNCING));
@@ -272,9 +269,7 @@ dropped_offers_are_due(struct membership *c, usec_t now)
 static bool
 others_are_undecided(const struct membership *c)
 {
-    struct swim_member m;
-
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
 
         if (m.state == MEMBER_ALIVE && m.info->phase == PHASE_DRAINING && m.info->weight > 0 &&
@@ -480,11 +475,9 @@ membership_leave_begin(struct membership *c, bool for_good, usec_t now)
 static void
 poll_send(struct membership *c)
 {
-    struct swim_member m;
-
     c->leave->unanswered = 0;
     memset(c->leave->polled, 0, sizeof c->leave->polled);
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         if (m.state != MEMBER_ALIVE || membership_member_stops(c, &m)) {
             continue;
         }

@@ -46,9 +46,8 @@ static bool
 find_running_node(const struct membership *c, struct addr *ret)
 {
     bool is_known = ring_entries_find(c->ops, c->self.id) != NULL;
-    struct swim_member m;
 
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         const struct ring_entry *was = ring_entries_find(c->saved->rings.used, m.info->id);
 
         if (m.state < MEMBER_DEAD && m.info->phase != PHASE_JOINING && m.info->weight > 0 &&
@@ -69,9 +68,7 @@ all_are_back(const struct membership *c, bool *ret_same)
     struct swim_member m;
 
     *ret_same = true;
-    for (size_t i = 0; i < ring_entries_count(c->saved->rings.used); i++) {
-        const struct ring_entry *op = ring_entries_at(c->saved->rings.used, i);
-
+    for (const struct ring_entry *op = NULL; ring_entries_next(c->saved->rings.used, &op);) {
         if (!membership_entry_is_held(op) || op->node == c->self.id) {
             continue;
         }
@@ -98,8 +95,7 @@ all_went_back(const struct membership *c)
 {
     struct swim_member m;
 
-    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        const struct ring_entry *op = ring_entries_at(c->ops, i);
+    for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
         const struct ring_entry *was = ring_entries_find(c->saved->rings.used, op->node);
 
         if (membership_entry_is_held(op) && op->node != c->self.id &&
@@ -194,12 +190,10 @@ former_look(struct membership *c, usec_t now)
 static void
 former_tell(struct membership *c, usec_t now)
 {
-    struct swim_member m;
-
     if (!membership_facts_heard(c, &c->saved->rings, true, now)) {
         membership_votes_learn(c, &c->saved->rings, now);
     }
-    for (size_t i = 1; !c->saved->is_told && swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; !c->saved->is_told && swim_member_next(c->swim, &m);) {
         if (m.state == MEMBER_ALIVE && m.info->ring_digest != c->digest) {
             membership_call(c, &m.info->addr);
         }
@@ -214,9 +208,7 @@ nodes_are_isolated(const struct membership *c, const struct ring_entries *entrie
 {
     struct swim_member m;
 
-    for (size_t i = 0; i < ring_entries_count(entries); i++) {
-        const struct ring_entry *op = ring_entries_at(entries, i);
-
+    for (const struct ring_entry *op = NULL; ring_entries_next(entries, &op);) {
         if (op->kind == RING_ENTRY_MEMBER &&
             (!swim_member_find(c->swim, op->node, &m) || m.info->search == SEARCH_DONE)) {
             return false;
@@ -261,9 +253,7 @@ all_are_running(const struct membership *c)
 {
     struct swim_member m;
 
-    for (size_t i = 0; i < ring_entries_count(c->saved->rings.used); i++) {
-        const struct ring_entry *op = ring_entries_at(c->saved->rings.used, i);
-
+    for (const struct ring_entry *op = NULL; ring_entries_next(c->saved->rings.used, &op);) {
         if (membership_entry_is_held(op) && !membership_find_live(c, op->node, &m)) {
             return false;
         }
@@ -416,9 +406,8 @@ static enum restore_result
 newcomer_look(struct membership *c, usec_t now)
 {
     enum restore_result result = RESTORE_NOT;
-    struct swim_member m;
 
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         if (!member_comes_first(c, &m) || membership_is_due(c, m.since + NEW_WAIT, now)) {
             continue;
         }

@@ -27,9 +27,7 @@ others_may_serve(struct membership *c, usec_t now)
 {
     usec_t until = c->ring->changed_at + membership_scale(c, MEMBERSHIP_NEWS_FRESH);
 
-    for (size_t i = 0; now < until && i < ring_entries_count(c->ops); i++) {
-        const struct ring_entry *op = ring_entries_at(c->ops, i);
-
+    for (const struct ring_entry *op = NULL; now < until && ring_entries_next(c->ops, &op);) {
         if ((cluster_entry_is_serving(op) || membership_entry_is_disputed(op)) &&
             op->node != c->self.id && op->weight > 0) {
             membership_wake_by(c, until);
@@ -55,9 +53,8 @@ static bool
 self_is_first(const struct membership *c)
 {
     bool in_ring = node_is_in_ring(c, c->self.id);
-    struct swim_member m;
 
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         bool has = node_is_in_ring(c, m.info->id);
         bool has_less = m.info->first_run >= m.info->nonce && c->self.first_run < c->self.nonce &&
                         write_level_may_exceed_one(c->settings);

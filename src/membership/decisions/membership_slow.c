@@ -71,8 +71,7 @@ ring_survey(const struct membership *c, bool *ret_is_calm)
     *ret_is_calm = true;
     r.away = outsiders_count(c);
     r.nodes = r.away + (membership_self_entry(c) == NULL);
-    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        const struct ring_entry *op = ring_entries_at(c->ops, i);
+    for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
         struct swim_member m;
         bool runs, serves;
 
@@ -117,8 +116,7 @@ keys_have_other_owners(const struct membership *c)
     unsigned away =
         c->self.phase == PHASE_UP && membership_others_join(c) && membership_others_compare(c);
 
-    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        const struct ring_entry *op = ring_entries_at(c->ops, i);
+    for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
         struct swim_member m;
 
         if (op->kind == RING_ENTRY_MEMBER && op->weight > 0 && op->state != RING_JOINING &&

@@ -20,10 +20,9 @@ void
 membership_unreachable_tell(struct membership *c, node_id id, bool is_usable)
 {
     struct gossip_message m = { .kind = GOSSIP_LINK, .id = id, .refused = !is_usable };
-    struct swim_member to;
 
     /* This also finds a member that was dead when this node first heard of it. */
-    for (size_t i = 1; swim_member_at(c->swim, i, &to); i++) {
+    for (struct swim_member to = SWIM_OTHERS; swim_member_next(c->swim, &to);) {
         if (to.info->id == id && member_can(to.info, CAN_RELAYS)) {
             m.digest = to.info->nonce;
             membership_send(c, &to.info->addr, &m, 1);
@@ -103,11 +102,10 @@ static void
 cause_tell(struct membership *c, bool all, usec_t now)
 {
     struct gossip_message alive;
-    struct swim_member m;
 
     c->unreachable->tell_at = now + membership_scale_up(c, TELL_EVERY);
     (void)swim_state_at(c->swim, 0, &alive);
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         if (m.state < MEMBER_DEAD && member_can(m.info, CAN_RELAYS) &&
             (all || !report_find(c, m.info->id))) {
             membership_send(c, &m.info->addr, &alive, 1);

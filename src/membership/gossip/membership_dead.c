@@ -5,11 +5,10 @@
 uint64_t
 membership_dead_digest(const struct membership *c)
 {
-    struct swim_member m;
     struct gossip_message former;
     uint64_t sum = 0;
 
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         if (m.state == MEMBER_DEAD) {
             sum += m.info->id * UINT64_C(0x9e3779b97f4a7c15) + m.incarnation;
         }

@@ -21,10 +21,9 @@ membership_keys_init(struct membership *c, const struct membership_config *confi
 size_t
 membership_keys_behind(const struct membership *c)
 {
-    struct swim_member m;
     size_t count = 0;
 
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) { /* the first is this node */
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
 
         /* A dead node in the ring may return, so it counts until it is removed. */

@@ -127,11 +127,10 @@ census_take(const struct membership *c, const struct view *v)
 static void
 deaths_update(struct membership *c)
 {
-    struct swim_member m;
     struct death *death;
     size_t kept = 0;
 
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         if (m.state != MEMBER_DEAD) {
             continue;
         }

@@ -117,10 +117,9 @@ older_releases_are_admitted(const struct membership *c)
 static bool
 member_find_at(const struct membership *c, const struct addr *addr, struct swim_member *ret)
 {
-    struct swim_member m;
     bool found = false;
 
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         if (membership_addr_is(&m.info->addr, addr) &&
             (!found || m.info->nonce > ret->info->nonce)) {
             *ret = m;

@@ -23,9 +23,7 @@ other_runs(const struct membership *c, const struct ring_entry *op)
 static bool
 others_are(const struct membership *c, enum ring_state state, unsigned weight)
 {
-    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        const struct ring_entry *op = ring_entries_at(c->ops, i);
-
+    for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
         if (op->kind == RING_ENTRY_MEMBER && op->state == state && op->weight >= weight &&
             other_runs(c, op)) {
             return true;
@@ -55,9 +53,7 @@ membership_others_join(const struct membership *c)
 bool
 membership_others_compare(const struct membership *c)
 {
-    struct swim_member m;
-
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         if (m.state < MEMBER_DEAD && m.info->weight > 0 && m.info->ready == 0 &&
             cluster_entry_is_serving(membership_entry(c, m.info->id))) {
             return true;
@@ -69,12 +65,10 @@ membership_others_compare(const struct membership *c)
 bool
 membership_others_ready(const struct membership *c)
 {
-    struct swim_member m;
-
     if (c->view->next_ring_id == c->view->ring_id) {
         return true;
     }
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         const struct ring_entry *op = membership_entry(c, m.info->id);
 
         if (m.state < MEMBER_DEAD && op && op->state != RING_LEAVING && op->weight > 0 &&
@@ -94,9 +88,7 @@ membership_others_ready(const struct membership *c)
 bool
 membership_self_is_lowest(const struct membership *c)
 {
-    struct swim_member m;
-
-    for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_ALL; swim_member_next(c->swim, &m);) {
         bool waits = cluster_member_is_witness(m.info) && m.info->phase == PHASE_JOINING;
 
         if (m.state < MEMBER_DEAD && m.info->id < c->self.id && !waits) {
@@ -152,9 +144,8 @@ unsigned
 membership_others_stopping(const struct membership *c, unsigned *ret_all)
 {
     unsigned all = 0, stopping = 0;
-    struct swim_member m;
 
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         if (m.state < MEMBER_DEAD && m.info->weight > 0 && m.info->phase != PHASE_JOINING) {
             all++;
             stopping += membership_member_stops(c, &m);

@@ -54,7 +54,6 @@ series_goes_on(const struct membership *c)
     usec_t began = c->swim_now - SERIES_GAP;
     const char *site = NULL;
     unsigned stopped = 0;
-    struct swim_member m;
 
     for (const struct view_node *n = c->view->node; n < c->view->node + c->view->count; n++) {
         if (n->in_ring && n->info.nonce == 0) {
@@ -62,7 +61,7 @@ series_goes_on(const struct membership *c)
         }
         began = n->state < MEMBER_DEAD && n->live_since > began ? n->live_since : began;
     }
-    for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_ALL; swim_member_next(c->swim, &m);) {
         if (m.info->weight > 0 && cluster_member_restart_time(m.info) > 0 &&
             (membership_entry(c, m.info->id) || m.state < MEMBER_DEAD || m.since > began)) {
             stopped += !site || strcmp(site, m.info->zone) != 0;

@@ -38,9 +38,8 @@ static void
 count_members(struct membership *c)
 {
     int64_t count[MEMBER_LEFT + 1] = { 0 }, ring = 0;
-    struct swim_member m;
 
-    for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_ALL; swim_member_next(c->swim, &m);) {
         count[m.state]++;
     }
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {

@@ -97,9 +97,7 @@ membership_sync_answered(struct membership *c, const struct addr *from)
 static bool
 is_alive_at(const struct membership *c, const struct addr *addr)
 {
-    struct swim_member m;
-
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         if (m.state == MEMBER_ALIVE && membership_addr_is(&m.info->addr, addr)) {
             return true;
         }
@@ -166,14 +164,13 @@ static bool
 state_add_all(struct membership *c, struct buf *out)
 {
     struct gossip_message m;
-    struct swim_member member;
 
     for (size_t i = 0; swim_state_at(c->swim, i, &m); i++) {
         if (!gossip_codec_append(&m, out)) {
             return false;
         }
     }
-    for (size_t i = 1; swim_member_at(c->swim, i, &member); i++) {
+    for (struct swim_member member = SWIM_OTHERS; swim_member_next(c->swim, &member);) {
         if ((membership_dead_message(&member, c->swim_now, &m) && !gossip_codec_append(&m, out)) ||
             (membership_superseded_message(c, &member, &m) && !gossip_codec_append(&m, out))) {
             return false;

@@ -68,11 +68,10 @@ static struct view *
 view_make(struct membership *c, const struct ring_entries *ops)
 {
     struct membership_list nodes = { 0 };
-    struct swim_member m;
     struct view *v;
     uint64_t number = c->view ? c->view->number + 1 : 1;
 
-    for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
+    for (struct swim_member m = SWIM_ALL; swim_member_next(c->swim, &m);) {
         struct view_node *n =
             member_shows(c, &m) ? membership_list_add(c, &nodes, sizeof *n) : NULL;
 
