@@ -3,6 +3,7 @@
 #include "crypto/hmac.h"
 #include "crypto/secret.h"
 #include "membership/replay_window.h"
+#include "proto/gossip_bytes.h"
 
 #include <assert.h>
 #include <string.h>
@@ -26,40 +27,16 @@ struct gossip_crypto {
     char           opened[GOSSIP_PACKET_MAX];
 };
 
-static void
-put_u64(char *out, uint64_t value)
-{
-    for (unsigned i = 0; i < 8; i++) {
-        out[i] = (char)(unsigned char)(value >> (8 * i));
-    }
-}
-
-static uint64_t
-get_u64(const char *in)
-{
-    uint64_t value = 0;
-
-    for (unsigned i = 0; i < 8; i++) {
-        value |= (uint64_t)(unsigned char)in[i] << (8 * i);
-    }
-    return value;
-}
-
 /* Derives the key for one run of a sender. */
 static void
 key_make(const struct gossip_crypto *e, const struct keyring_key *from, node_id sender,
          uint64_t run, uint8_t ret[AEAD_KEY])
 {
-    char text[TEXT_MAX], *p = text;
+    char text[TEXT_MAX] = PURPOSE, *p = put(put(text + sizeof PURPOSE - 1, sender, 8), run, 8);
     size_t name = strlen(e->cluster);
 
-    memcpy(p, PURPOSE, sizeof PURPOSE - 1);
-    p += sizeof PURPOSE - 1;
-    put_u64(p, sender);
-    put_u64(p + 8, run);
-    memcpy(p + 16, e->cluster, name);
-    hmac_bytes(slice_of(from->bytes, KEYRING_KEY), slice_of(text, (size_t)(p - text) + 16 + name),
-               ret);
+    memcpy(p, e->cluster, name);
+    hmac_bytes(slice_of(from->bytes, KEYRING_KEY), slice_of(text, (size_t)(p - text) + name), ret);
 }
 
 struct gossip_crypto *
@@ -68,12 +45,8 @@ gossip_crypto_new(const struct keyring *ring, const char *cluster, node_id self,
     struct gossip_crypto *e = secret_new(sizeof *e);
 
     assert(ring->count > 0 && strlen(cluster) <= CLUSTER_LABEL_MAX);
-    if (!e) {
-        return NULL;
-    }
-    e->aead = aead_new();
-    if (!e->aead) {
-        secret_free(e, sizeof *e);
+    if (!e || (e->aead = aead_new()) == NULL) {
+        gossip_crypto_free(e);
         return NULL;
     }
     e->ring = *ring;
@@ -116,7 +89,7 @@ gossip_crypto_seal(struct gossip_crypto *e, uint64_t key, uint64_t number, char 
         key_make(e, from, e->self, e->run, e->own);
         e->own_id = key;
     }
-    put_u64(packet + len, key);
+    (void)put(packet + len, key, KEY_ID);
     if (!aead_seal(e->aead, e->own, number, slice_of(packet, GOSSIP_CODEC_HEADER),
                    packet + GOSSIP_CODEC_HEADER, len - GOSSIP_CODEC_HEADER,
                    (uint8_t *)packet + len + KEY_ID)) {
@@ -142,7 +115,7 @@ gossip_crypto_open(struct gossip_crypto *e, const struct gossip_codec_header *h,
     bool opened;
 
     assert(packet.len >= GOSSIP_CODEC_HEADER + GOSSIP_CODEC_SEAL);
-    *ret_key = get_u64(seal);
+    *ret_key = get(&(struct input){ .rest = slice_of(seal, KEY_ID) }, KEY_ID);
     from = keyring_find(&e->ring, *ret_key);
     if (!from) {
         return GOSSIP_CRYPTO_UNKNOWN_KEY;

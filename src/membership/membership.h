@@ -243,8 +243,8 @@ bool membership_has_left(const struct membership *c);
  * ERR_UNKNOWN, or ERR_DENIED if the member is alive. */
 err_t membership_remove_dead(struct membership *c, node_id id, usec_t now,
                              struct membership_out *out);
-/* Progress of the node's other threads, from membership_progress_get(). Report it whenever it
- * may have changed. */
+/* Progress of the node's other threads, which any thread may get. Report it whenever it may have
+ * changed. */
 struct membership_progress {
     uint64_t seen;    /* all workers use this view number or a later one */
     uint64_t adopted; /* the same, and other nodes have received their earlier writes */
@@ -265,6 +265,7 @@ struct membership_progress {
     uint64_t uses_quorum; /* not 0: by the settings; a change has to be announced at once */
     uint64_t votes_saved; /* membership_out.votes_number: the disk has no earlier votes */
 };
+void membership_progress_get(const struct node *n, struct membership_progress *ret);
 void membership_report_progress(struct membership *c, const struct membership_progress *work,
                                 usec_t now, struct membership_out *out);
 /* True while the saved ring of the last run has to stay: this node has not joined, or that ring

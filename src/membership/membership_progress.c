@@ -1,4 +1,7 @@
-#include "membership/membership_progress.h"
+/*
+ * membership_progress.c - collects the progress of the node's threads with views and resync.
+ */
+#include "membership/membership.h"
 #include "node/core/worker.h"
 #include "store/store.h"
 #include "store/store_replication.h"

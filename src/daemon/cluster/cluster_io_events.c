@@ -5,7 +5,7 @@
  */
 #include "base/log.h"
 #include "daemon/cluster/cluster_io_impl.h"
-#include "membership/membership_progress.h"
+#include "membership/membership.h"
 #include "node/core/node.h"
 
 #include <stdlib.h>

@@ -1,22 +1,10 @@
 #include "membership/gossip/membership_keys.h"
 #include "membership/gossip/membership_send.h"
-#include "membership/knowledge/membership_identity.h"
-#include <assert.h>
+#include "membership/knowledge/membership_ring.h"
 #include <string.h>
 
 /* A key ring stamped further ahead is rejected, because it would override all later changes. */
 #define STAMP_AHEAD (365 * 24 * 3600 * USEC_PER_SEC * 100)
-
-bool
-membership_keys_init(struct membership *c, const struct membership_config *config)
-{
-    if (!config->keys) {
-        return true;
-    }
-    c->crypto = gossip_crypto_new(config->keys, c->settings->cluster.cluster_name,
-                                  config->self.id, config->self.nonce);
-    return c->crypto != NULL;
-}
 
 size_t
 membership_keys_behind(const struct membership *c)
@@ -24,12 +12,9 @@ membership_keys_behind(const struct membership *c)
     size_t count = 0;
 
     for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
-        const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
-
         /* A dead node in the ring may return, so it counts until it is removed. */
         count += m.info->keys != c->self.keys &&
-                 (m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT ||
-                  (op && op->kind == RING_ENTRY_MEMBER));
+                 (m.state < MEMBER_DEAD || membership_entry(c, m.info->id));
     }
     return count;
 }
@@ -60,21 +45,13 @@ bool
 membership_keys_state(const struct membership *c, struct buf *out)
 {
     char packed[KEYRING_PACKED_MAX];
-    struct gossip_message m;
-    size_t size;
+    struct gossip_message m = membership_send_keys_stamp(c);
 
-    if (!c->crypto) {
-        return true;
-    }
-    m = membership_send_keys_stamp(c);
     m.keys = slice_of(packed, keyring_pack(gossip_crypto_keyring(c->crypto), packed));
-    size = gossip_size(&m);
-    if (!buf_reserve(out, size)) {
-        return false;
-    }
-    out->len += gossip_codec_write(&m, out->ptr + out->len, size);
+    bool ok = gossip_codec_append(&m, out);
+
     explicit_bzero(packed, sizeof packed);
-    return true;
+    return ok;
 }
 
 /* Adopts the key ring from an encrypted push/pull if it is newer. */
@@ -125,27 +102,16 @@ err_t
 membership_keys_change(struct membership *c, enum keyring_change what, uint64_t id,
                        const uint8_t fresh[KEYRING_KEY], usec_t now)
 {
-    struct keyring ring;
-    err_t e = ERR_OK;
+    if (!c->crypto || what == KEYRING_NOTHING) {
+        return c->crypto ? ERR_OK : ERR_UNKNOWN;
+    }
+    struct keyring ring = *gossip_crypto_keyring(c->crypto);
     usec_t wall = membership_clock_wall(c, now);
+    err_t e = what == KEYRING_INSTALL         ? keyring_install(&ring, fresh, wall)
+              : membership_keys_behind(c) > 0 ? ERR_DENIED
+              : what == KEYRING_USE           ? keyring_use(&ring, id, wall)
+                                              : keyring_remove(&ring, id, wall);
 
-    if (!c->crypto) {
-        return ERR_UNKNOWN;
-    }
-    ring = *gossip_crypto_keyring(c->crypto);
-    switch (what) {
-    case KEYRING_NOTHING:
-        return ERR_OK;
-    case KEYRING_INSTALL:
-        e = keyring_install(&ring, fresh, wall);
-        break;
-    case KEYRING_USE:
-        e = membership_keys_behind(c) > 0 ? ERR_DENIED : keyring_use(&ring, id, wall);
-        break;
-    case KEYRING_REMOVE:
-        e = membership_keys_behind(c) > 0 ? ERR_DENIED : keyring_remove(&ring, id, wall);
-        break;
-    }
     if (!e && ring.stamp != gossip_crypto_keyring(c->crypto)->stamp) {
         ring_use(c, &ring, false);
     }

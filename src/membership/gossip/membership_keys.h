@@ -11,11 +11,9 @@
 #pragma once
 #include "membership/knowledge/membership_identity.h"
 
-/* Returns false if out of memory. */
-bool membership_keys_init(struct membership *c, const struct membership_config *config);
 /* Counts the members, alive or in the ring, that have a different key ring. */
 size_t membership_keys_behind(const struct membership *c);
-/* Appends the key ring, if any, to an encrypted state. Returns false if out of memory. */
+/* Appends the key ring to an encrypted state; needs c->crypto. Returns false if out of memory. */
 bool membership_keys_state(const struct membership *c, struct buf *out);
 /* Handles GOSSIP_KEYS. Accepts a key ring only by MEMBERSHIP_SECRET. */
 void membership_keys_heard(struct membership *c, struct membership_source from,

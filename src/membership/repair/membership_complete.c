@@ -110,9 +110,3 @@ membership_complete_saved(const struct membership *c)
                           ? INT64_MAX
                           : membership_clock_past(c, s->until));
 }
-
-void
-membership_complete_fini(struct membership *c)
-{
-    view_free(c->complete->view);
-}

@@ -33,4 +33,3 @@ void membership_complete_step(struct membership *c, struct view_quorum *state, b
                               usec_t now);
 /* Returns the time of day to save with the ring; 0: none; INT64_MAX: that of the last record. */
 uint64_t membership_complete_saved(const struct membership *c);
-void membership_complete_fini(struct membership *c);

@@ -28,12 +28,6 @@ membership_former_keys_message(const struct membership *c, unsigned word,
     return ret->ring_digest != 0;
 }
 
-void
-membership_former_keys_restore(struct membership *c)
-{
-    c->former_keys->saved = c->saved->view;
-}
-
 /* True if the ring has changed in order, and all members serve. Each has then copied its keys. */
 static bool
 change_is_complete(const struct membership *c, const struct view *v)
@@ -51,12 +45,13 @@ void
 membership_former_keys_on_view(struct membership *c, struct view *v, usec_t now)
 {
     struct membership_former_keys *s = c->former_keys;
+    const struct view *saved = s->ignores_saved ? NULL : c->saved->view;
 
     v->former_since = change_is_complete(c, v) ? now : c->view->former_since;
-    v->has_drained = s->saved && c->saved->has_handed_over &&
-                     (s->saved->self == VIEW_NO_NODE || !s->saved->node[s->saved->self].in_next);
-    if (s->saved && ring_points(v->ring) > 0) {
-        view_quorum_differ(s->groups, v, s->saved);
+    v->has_drained = saved && c->saved->has_handed_over &&
+                     (saved->self == VIEW_NO_NODE || !saved->node[saved->self].in_next);
+    if (saved && ring_points(v->ring) > 0) {
+        view_quorum_differ(s->groups, v, saved);
     }
     if (view_is_serving(c->view)) {
         view_quorum_differ(s->groups, v, c->view);
@@ -74,5 +69,5 @@ membership_former_keys_on_view(struct membership *c, struct view *v, usec_t now)
 void
 membership_former_keys_forget(struct membership *c)
 {
-    *c->former_keys = (struct membership_former_keys){ 0 };
+    *c->former_keys = (struct membership_former_keys){ .ignores_saved = true };
 }

@@ -13,7 +13,7 @@
 #include "membership/shared/membership_outbox.h"
 
 struct membership_former_keys {
-    const struct view *saved; /* restore.view, until it is in sync */
+    bool ignores_saved; /* the saved ring: it has been in sync since, or has no records */
     uint64_t groups[VIEW_QUORUM_WORDS];
 };
 
@@ -22,8 +22,6 @@ bool membership_former_keys_read(struct membership *c, const struct gossip_messa
 /* Makes such a message, for a word below VIEW_QUORUM_WORDS. Returns false if it says nothing. */
 bool membership_former_keys_message(const struct membership *c, unsigned word,
                                     struct gossip_message *ret);
-/* Call it once the saved ring is read. */
-void membership_former_keys_restore(struct membership *c);
 /* Updates a view that is about to replace c->view, after its lag is known. */
 void membership_former_keys_on_view(struct membership *c, struct view *v, usec_t now);
 /* No node lacks a write of this one any more, or it has no records. */

@@ -42,8 +42,8 @@ count_members(struct membership *c)
     for (struct swim_member m = SWIM_ALL; swim_member_next(c->swim, &m);) {
         count[m.state]++;
     }
-    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
-        ring += ring_entries_at(c->ops, i)->kind == RING_ENTRY_MEMBER;
+    for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
+        ring += op->kind == RING_ENTRY_MEMBER;
     }
     metric_set(c->metrics, M_CLUSTER_MEMBERS, count[MEMBER_ALIVE] + count[MEMBER_SUSPECT]);
     metric_set(c->metrics, M_CLUSTER_SUSPECTS, count[MEMBER_SUSPECT]);
@@ -181,12 +181,12 @@ call_is_routine(const struct membership *c, usec_t now)
            membership_majority_decides(c, now);
 }
 
+/* Ends a call with a step of SWIM. */
 static void
-control_event(struct membership *c, const struct swim_event *ev, usec_t now,
-              struct membership_out *out)
+swim_finish(struct membership *c, enum swim_event_kind kind, node_id id, usec_t now,
+            struct membership_out *out)
 {
-    membership_begin(c);
-    membership_swim_step(c, ev, now);
+    membership_swim_step(c, &(struct swim_event){ .kind = kind, .id = id }, now);
     c->is_routine = call_is_routine(c, now);
     membership_finish(c, now, out);
 }
@@ -194,7 +194,8 @@ control_event(struct membership *c, const struct swim_event *ev, usec_t now,
 void
 membership_tick(struct membership *c, usec_t now, struct membership_out *out)
 {
-    control_event(c, &(struct swim_event){ .kind = SWIM_TICK }, now, out);
+    membership_begin(c);
+    swim_finish(c, SWIM_TICK, 0, now, out);
 }
 
 void
@@ -260,7 +261,8 @@ membership_probe_answered(struct membership *c, node_id id, uint64_t nonce, usec
                           struct membership_out *out)
 {
     if (membership_knows(c, id, nonce)) {
-        control_event(c, &(struct swim_event){ .kind = SWIM_TCP_ACK, .id = id }, now, out);
+        membership_begin(c);
+        swim_finish(c, SWIM_TCP_ACK, id, now, out);
     } else {
         membership_evidence(c, id, EVIDENCE_DIFFERS, now, out);
     }
@@ -281,9 +283,7 @@ membership_report_progress(struct membership *c, const struct membership_progres
         membership_announce(c, now);
     }
     membership_view_on_progress(c);
-    membership_swim_step(c, &(struct swim_event){ .kind = SWIM_TICK }, now);
-    c->is_routine = call_is_routine(c, now);
-    membership_finish(c, now, out);
+    swim_finish(c, SWIM_TICK, 0, now, out);
 }
 
 void
@@ -299,11 +299,10 @@ void
 membership_evidence(struct membership *c, node_id id, enum member_evidence what, usec_t now,
                     struct membership_out *out)
 {
-    struct swim_event ev = { .kind = what == EVIDENCE_HEARD     ? SWIM_HEARD
-                                     : what == EVIDENCE_SILENT  ? SWIM_PEER_SILENT
-                                     : what == EVIDENCE_REFUSED ? SWIM_CALL_REFUSED
-                                                                : SWIM_TICK,
-                             .id = id };
+    enum swim_event_kind kind = what == EVIDENCE_HEARD     ? SWIM_HEARD
+                                : what == EVIDENCE_SILENT  ? SWIM_PEER_SILENT
+                                : what == EVIDENCE_REFUSED ? SWIM_CALL_REFUSED
+                                                           : SWIM_TICK;
 
     membership_begin(c);
     if (what == EVIDENCE_DIFFERS) {
@@ -311,9 +310,7 @@ membership_evidence(struct membership *c, node_id id, enum member_evidence what,
     } else if (what == EVIDENCE_UNUSABLE || what == EVIDENCE_USABLE) {
         membership_unreachable_tell(c, id, what == EVIDENCE_USABLE);
     }
-    membership_swim_step(c, &ev, now);
-    c->is_routine = what != EVIDENCE_DIFFERS && call_is_routine(c, now);
-    membership_finish(c, now, out);
+    swim_finish(c, kind, id, now, out);
 }
 
 void

@@ -2,7 +2,6 @@
  * membership_setup.c - creates and frees a membership.
  */
 #include "membership/decisions/membership_self.h"
-#include "membership/gossip/membership_keys.h"
 #include "membership/knowledge/membership_rings.h"
 #include "membership/step/membership_view.h"
 #include "membership/step/membership_whole.h"
@@ -75,9 +74,13 @@ membership_new(const struct membership_config *config, usec_t now)
     rng_init(&c->rng, config->seed);
     c->label = gossip_codec_label(c->settings->cluster.cluster_name);
     c->ops = ring_entries_new();
+    if (config->keys) {
+        c->crypto = gossip_crypto_new(config->keys, c->settings->cluster.cluster_name,
+                                      config->self.id, config->self.nonce);
+    }
     if (c->ops && membership_rings_init(&c->saved->rings) &&
         membership_rings_init(&c->packet->rings) && membership_rings_init(&c->disk->votes) &&
-        membership_keys_init(c, config)) {
+        (c->crypto || !config->keys)) {
         self_init(c, &config->self, now);
         c->swim = swim_make(c, now);
     }
@@ -100,7 +103,7 @@ membership_free(struct membership *c)
     if (!c->out.view_given) {
         view_free(c->view);
     }
-    membership_complete_fini(c);
+    view_free(c->complete->view);
     view_free(c->saved->view);
     gossip_crypto_free(c->crypto);
     swim_free(c->swim);

@@ -50,34 +50,31 @@ is_same(const struct membership *c)
            c->sync->ring_digest == c->digest;
 }
 
-/* Returns the index of addr in c->sync->asked, or MEMBERSHIP_ASKED_MAX. */
-static unsigned
+/* Returns the place of an address that was sent only a digest, or NULL. */
+static struct addr *
 asked_find(const struct membership *c, const struct addr *addr)
 {
-    unsigned i = 0;
-
-    while (i < MEMBERSHIP_ASKED_MAX && !membership_addr_is(&c->sync->asked[i], addr)) {
-        i++;
+    for (struct addr *a = c->sync->asked; a < c->sync->asked + MEMBERSHIP_ASKED_MAX; a++) {
+        if (membership_addr_is(a, addr)) {
+            return a;
+        }
     }
-    return i;
+    return NULL;
 }
 
 bool
 membership_sync_is_pending(const struct membership *c, const struct addr *addr)
 {
-    return asked_find(c, addr) < MEMBERSHIP_ASKED_MAX;
+    return asked_find(c, addr) != NULL;
 }
 
 /* Removes addr from c->sync->asked. Returns true if it had been sent only a digest. */
 static bool
 asked_take(struct membership *c, const struct addr *addr)
 {
-    unsigned i = asked_find(c, addr);
+    struct addr *place = asked_find(c, addr);
 
-    if (i < MEMBERSHIP_ASKED_MAX) {
-        c->sync->asked[i] = (struct addr){ .port = 0 };
-    }
-    return i < MEMBERSHIP_ASKED_MAX;
+    return place != NULL && memset(place, 0, sizeof *place);
 }
 
 void
@@ -207,5 +204,5 @@ membership_write_state(struct membership *c, bool calls, bool secret, const stru
         return false;
     }
     /* The keys come last, so that no reallocation leaves a copy in freed memory. */
-    return !secret || membership_keys_state(c, out);
+    return !secret || !c->crypto || membership_keys_state(c, out);
 }

@@ -9,7 +9,6 @@
 
 #define MEMBERSHIP_ASKED_MAX 16 /* digest exchanges tracked; others get no follow-up */
 
-/* Push/pull; see membership_sync.h. */
 struct membership_sync {
     struct addr asked[MEMBERSHIP_ASKED_MAX]; /* were sent only a digest; port 0: none */
     unsigned asked_next;                     /* to be overwritten */

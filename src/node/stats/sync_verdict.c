@@ -3,7 +3,6 @@
 #include "cluster/isolation.h"
 #include "cluster/quorum_status.h"
 #include "membership/membership.h"
-#include "membership/membership_progress.h"
 #include "node/core/tenant.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/link_stats.h"

@@ -5,7 +5,6 @@
 #include "exemptions.h"
 #include "history_check.h"
 #include "membership/membership.h"
-#include "membership/membership_progress.h"
 #include "node/core/node.h"
 #include "partition_check.h"
 #include "run_impl.h"

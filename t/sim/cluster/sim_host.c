@@ -5,7 +5,6 @@
 #include "gateway/gateway.h"
 #include "host_flash.h"
 #include "membership/membership.h"
-#include "membership/membership_progress.h"
 #include "old_release.h"
 #include "node/core/reply_writer.h"
 #include "node/node_setup.h"
