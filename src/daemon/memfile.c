@@ -238,9 +238,8 @@ memfile_abandon(struct memfile *m, struct process_info *facts)
 }
 
 static void
-record_discard(void *arg, const struct store_record *r, uint8_t class_id)
+record_discard(void *arg, const struct store_record *r)
 {
-    (void)class_id;
     if (r->place != 0) {
         store_leave_over(arg, r->key);
     } else {

@@ -14,7 +14,6 @@ struct shown {
     unsigned wanted; /* input: enum store_scan_kind */
     bool corrupt;
     struct store_record record;
-    uint8_t class_id;
     unsigned kind; /* a bit of enum store_scan_kind; 0: it is dead */
     uint64_t key[34];
     uint64_t value[ITEM_BIG / 8 + 2];
@@ -51,8 +50,8 @@ shown_take(struct store_ctx *c, struct item *it, struct shown *ret)
     uint32_t meta = item_meta(it), n = meta_key_len(meta), at = meta_key_at(meta);
 
     ret->corrupt = false;
-    ret->class_id = slab_shown_class(&s->slab, it, meta);
     store_describe(s, it, &ret->record);
+    ret->record.class_id = slab_shown_class(&s->slab, it, meta);
     ret->record.key = slice_of(item_get_bytes(it, at, n, ret->key), n);
     ret->kind = meta_is_unverified(meta) ? STORE_UNVERIFIED : STORE_VERIFIED;
     if (item_is_stub(&s->slab, it, meta) && !meta_is_deletion(meta)) {
@@ -87,7 +86,7 @@ static void
 shown_give(struct store_ctx *c, struct shown *one, store_scan_fn *each, void *arg)
 {
     one->record.as_of = store_settled_version(c);
-    each(arg, &one->record, one->class_id);
+    each(arg, &one->record);
     if (one->record.pinned != NULL) {
         store_unpin(c, one->record.pinned);
     }
@@ -217,9 +216,8 @@ store_show(struct store_ctx *c, uint64_t hash, unsigned kinds, store_scan_fn *ea
 }
 
 static void
-presence_set(void *arg, const struct store_record *r, uint8_t class_id)
+presence_set(void *arg, const struct store_record *r)
 {
-    (void)class_id;
     *(enum store_presence *)arg = r->tombstone ? STORE_HAS_TOMBSTONE : STORE_HAS_VALUE;
 }
 

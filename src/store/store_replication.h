@@ -67,6 +67,7 @@ struct store_record {
     uint32_t accessed; /* store seconds of the last access */
     uint32_t size;     /* bytes of header, key and value */
     bool fetched;      /* hit before */
+    uint8_t class_id;  /* set by a scan: its slab class, as dumps show it */
     uint64_t place;    /* set by a scan if the value is on flash; value.ptr is then NULL */
 };
 
@@ -266,7 +267,7 @@ void store_flush_state(struct store *s, uint64_t *ret_floor, uint32_t *ret_at,
  * stays below 2^34. Returns true at the end. each() runs without a lock; the record and its pinned
  * value are valid during the call.
  */
-typedef void store_scan_fn(void *arg, const struct store_record *record, uint8_t class_id);
+typedef void store_scan_fn(void *arg, const struct store_record *record);
 bool store_scan(struct store_ctx *c, uint64_t *cursor, unsigned budget, store_scan_fn *each,
                 void *arg);
 #define STORE_CURSOR_BUCKET_BITS 30 /* the low bits of a cursor, which count buckets */

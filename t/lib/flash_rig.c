@@ -404,9 +404,8 @@ flash_rig_count(struct flash_rig *r, uint32_t first, uint32_t count)
 /* -- stubs ------------------------------------------------------------------------------------- */
 
 static void
-record_add(void *arg, const struct store_record *record, uint8_t class_id)
+record_add(void *arg, const struct store_record *record)
 {
-    (void)class_id;
     rig_need(record->place == 0, "the value is on flash already");
     (void)flash_block_add(arg, record);
 }
@@ -443,11 +442,10 @@ struct audit {
 };
 
 static void
-stub_audit(void *arg, const struct store_record *record, uint8_t class_id)
+stub_audit(void *arg, const struct store_record *record)
 {
     struct audit *a = arg;
 
-    (void)class_id;
     if (record->place != 0) {
         bool is_listed = live_map_has(a->map, record->place);
 

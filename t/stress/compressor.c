@@ -118,10 +118,9 @@ writer(void *arg)
 }
 
 static void
-record_check(void *arg, const struct store_record *r, uint8_t class_id)
+record_check(void *arg, const struct store_record *r)
 {
     (void)arg;
-    (void)class_id;
     if (!value_is_right(r->client_flags, r->value, r->pinned)) {
         die("wrong value in a scan", r->client_flags);
     }

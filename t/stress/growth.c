@@ -161,13 +161,12 @@ reader(void *arg)
 static bool scanned[WRITERS][KEYS];
 
 static void
-scan_note(void *arg, const struct store_record *r, uint8_t class_id)
+scan_note(void *arg, const struct store_record *r)
 {
     char text[64];
     unsigned w, n;
 
     (void)arg;
-    (void)class_id;
     memcpy(text, r->key.ptr, r->key.len);
     text[r->key.len] = '\0';
     if (sscanf(text, "s:%u:%u", &w, &n) == 2) {

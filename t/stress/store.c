@@ -495,10 +495,9 @@ reader(void *arg)
 }
 
 static void
-scan_check(void *arg, const struct store_record *r, uint8_t class_id)
+scan_check(void *arg, const struct store_record *r)
 {
     uint32_t *n = arg;
-    (void)class_id;
     if (r->key.len < 5 || r->key.ptr[3] != ':' || r->version == 0) {
         die("scan", 0, r->key.len, r->version);
     }

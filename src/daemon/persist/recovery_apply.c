@@ -101,12 +101,11 @@ struct sweep {
 };
 
 static void
-sweep_record(void *arg, const struct store_record *r, uint8_t class_id)
+sweep_record(void *arg, const struct store_record *r)
 {
     const struct sweep *s = arg;
     uint64_t hash = store_hash(r->key);
 
-    (void)class_id;
     for (unsigned i = 0; i < s->count; i++) {
         if (tombstone_index_covers(&s->all[i].gone, hash, r->version, (uint16_t)r->touches)) {
             (void)store_drop_foreign(s->ctx, r->key, hash, r->version);

@@ -44,14 +44,13 @@ capture_spans(struct snapshot_scan *c, const struct store_record *r)
 
 /* Includes tombstones: a returning node may still send the deleted records. */
 static void
-capture_record(void *arg, const struct store_record *r, uint8_t class_id)
+capture_record(void *arg, const struct store_record *r)
 {
     struct snapshot_scan *c = arg;
     struct record out = record_convert_to_wire(store_of(c->ctx), r);
     struct removal_note note;
     int spans = 0;
 
-    (void)class_id;
     if (!c->error && r->place != 0 && r->touches != 0) {
         struct store_record touch = record_convert_to_touch(r);
 

@@ -61,12 +61,11 @@ key_is_served(struct worker *w, struct slice key)
 }
 
 static void
-listing_add(void *arg, const struct store_record *r, uint8_t class_id)
+listing_add(void *arg, const struct store_record *r)
 {
     struct listing *l = arg;
     struct buf *out = &l->w->blob;
 
-    (void)class_id;
     l->work += KEY_WORK;
     if (r->tombstone || !key_matches(l, r->key) || !key_is_served(l->w, r->key)) {
         return;

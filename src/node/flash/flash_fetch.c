@@ -28,12 +28,11 @@ self_is_primary(const struct fetch *f)
 
 /* A newer record has been replicated by itself. */
 static void
-record_shown(void *arg, const struct store_record *r, uint8_t class_id)
+record_shown(void *arg, const struct store_record *r)
 {
     struct fetch *f = arg;
     struct store_record now = *r;
 
-    (void)class_id;
     if (r->version != f->record.version || r->tombstone || self_is_primary(f) != f->was_primary) {
         return;
     }
@@ -82,11 +81,10 @@ fetch_repeat(struct fetch *f)
 
 /* A touch during the read has not reached a node that lacks the value. */
 static void
-expiry_shown(void *arg, const struct store_record *r, uint8_t class_id)
+expiry_shown(void *arg, const struct store_record *r)
 {
     struct store_record *read = arg;
 
-    (void)class_id;
     if (r->version == read->version && !r->tombstone) {
         read->expires = r->expires;
         read->touches = r->touches;

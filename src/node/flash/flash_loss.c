@@ -47,11 +47,10 @@ flash_loss_is_overdue(const struct flash *f, usec_t now)
 }
 
 static void
-stub_shown(void *arg, const struct store_record *r, uint8_t class_id)
+stub_shown(void *arg, const struct store_record *r)
 {
     struct stub_search *s = arg;
 
-    (void)class_id;
     s->is_found = r->place == s->read->place;
     s->has_copy = key_has_copy(s->worker, r->key, s->read->hash);
 }

@@ -45,12 +45,11 @@ failures_are_kept(const struct flash_regions *g)
 /* -- the scan ---------------------------------------------------------------------------------- */
 
 static void
-orphan_evict(void *arg, const struct store_record *record, uint8_t class_id)
+orphan_evict(void *arg, const struct store_record *record)
 {
     struct flash_reclaim *r = arg;
     const struct flash_regions *g = r->block->regions;
 
-    (void)class_id;
     if (record->place != 0 &&
         g->region[live_map_region(g->map, record->place)].state == FLASH_REGION_ORPHAN) {
         (void)stub_evict(r, record->key, record->place, record->value.len, false);
@@ -58,12 +57,11 @@ orphan_evict(void *arg, const struct store_record *record, uint8_t class_id)
 }
 
 static void
-leftover_drop(void *arg, const struct store_record *record, uint8_t class_id)
+leftover_drop(void *arg, const struct store_record *record)
 {
     struct flash_reclaim *r = arg;
     struct store_txn t;
 
-    (void)class_id;
     store_lock_fields(r->block->ctx, record->key, store_hash(record->key), &t);
     store_unlock(&t);
 }

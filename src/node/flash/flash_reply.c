@@ -232,11 +232,10 @@ reply_new(struct client *client, const struct deferred_target *target, const str
 }
 
 static void
-place_shown(void *arg, const struct store_record *r, uint8_t class_id)
+place_shown(void *arg, const struct store_record *r)
 {
     struct flash_read *read = arg;
 
-    (void)class_id;
     read->place = r->version == read->version && r->place != 0 ? r->place : read->place;
 }
 

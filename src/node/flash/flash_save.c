@@ -102,13 +102,12 @@ bytes_add(struct saver *s, struct slice head, struct slice rest)
 }
 
 static void
-value_save(void *arg, const struct store_record *r, uint8_t class_id)
+value_save(void *arg, const struct store_record *r)
 {
     struct saver *s = arg;
     struct flash_block *b = &s->writer->block;
     bool is_large = r->pinned != NULL && !r->stale && !r->win_sent; /* for a block of records */
 
-    (void)class_id;
     if (!(is_large || store_may_spill(s->writer->node->store, r)) ||
         r->value.len > flash_block_value_max(b)) {
         if (r->place == 0 || r->touches != 0) {
@@ -125,13 +124,12 @@ value_save(void *arg, const struct store_record *r, uint8_t class_id)
 }
 
 static void
-record_save(void *arg, const struct store_record *r, uint8_t class_id)
+record_save(void *arg, const struct store_record *r)
 {
     struct saver *s = arg;
     struct record out = record_convert_to_wire(s->writer->node->store, r);
     char head[RECORD_CODEC_HEAD_MAX];
 
-    (void)class_id;
     if (r->place != 0 && r->touches != 0 && !s->is_over) {
         struct store_record touch = record_convert_to_touch(r);
 
@@ -152,13 +150,13 @@ record_save(void *arg, const struct store_record *r, uint8_t class_id)
 }
 
 static void
-record_offer(void *arg, const struct store_record *r, uint8_t class_id)
+record_offer(void *arg, const struct store_record *r)
 {
     struct saver *s = arg;
     const struct pool *p = s->pools ? &s->pools->pool[pools_id_of(s->pools, r->key)] : NULL;
 
     if ((p != NULL && (p->reserve.share != 0 || p->reserve.bytes != 0)) == s->takes_reserved) {
-        s->each(s, r, class_id);
+        s->each(s, r);
     }
 }
 
@@ -192,9 +190,8 @@ store_walk(struct saver *s, enum flash_block_kind kind, store_scan_fn *each)
 }
 
 static void
-stub_list(void *arg, const struct store_record *r, uint8_t class_id)
+stub_list(void *arg, const struct store_record *r)
 {
-    (void)class_id;
     if (r->place != 0 && r->touches != 0) {
         store_stub_note_saved(arg, r);
     }

@@ -61,12 +61,11 @@ relay_on_read(struct worker *w, const struct flash_fetch_note *note, const struc
 }
 
 static void
-relay_shown(void *arg, const struct store_record *r, uint8_t class_id)
+relay_shown(void *arg, const struct store_record *r)
 {
     struct worker *w = arg;
     struct flash_fetch_note note = { .arg = w, .ring_number = w->view->ring_number };
 
-    (void)class_id;
     if (r->place == 0) {
         replicate_relay(w, r, VIEW_NO_NODE);
     } else if (flash_fetch(w, r, relay_on_read, note)) {
@@ -83,12 +82,12 @@ replicate_relay_stored(struct worker *w, uint64_t hash)
 }
 
 static void
-value_shown(void *arg, const struct store_record *r, uint8_t class_id)
+value_shown(void *arg, const struct store_record *r)
 {
     struct link *l = arg;
 
     if (r->place != 0) {
-        relay_shown(l->peers->worker, r, class_id);
+        relay_shown(l->peers->worker, r);
     } else if (!replicate_to_link(l, r)) {
         l->gap |= GAP_MISSED;
     }

@@ -53,7 +53,7 @@ metadump_free(struct metadump *d)
 }
 
 static bool
-line_meta(const struct dump_lines *l, const struct store_record *r, unsigned class_id)
+line_meta(const struct dump_lines *l, const struct store_record *r)
 {
     char key[URI_TEXT_MAX(KEY_MAX)];
     uint64_t cas = l->no_cas ? 0 : r->cas != 0 ? r->cas : r->version;
@@ -64,7 +64,7 @@ line_meta(const struct dump_lines *l, const struct store_record *r, unsigned cla
                       (int)uri_encode(r->key, key), key,
                       r->expires != 0 ? (long long)(l->epoch + r->expires) : -1LL,
                       (long long)(l->epoch + r->accessed), (unsigned long long)cas,
-                      r->fetched ? "yes" : "no", class_id, r->size, r->client_flags);
+                      r->fetched ? "yes" : "no", r->class_id, r->size, r->client_flags);
 }
 
 static bool
@@ -82,15 +82,15 @@ line_mg(const struct dump_lines *l, const struct store_record *r)
 }
 
 static void
-dump_record(void *arg, const struct store_record *r, uint8_t class_id)
+dump_record(void *arg, const struct store_record *r)
 {
     struct dump_lines *l = arg;
 
-    if (r->tombstone || l->failed || !(l->dump->classes >> class_id & 1) ||
+    if (r->tombstone || l->failed || !(l->dump->classes >> r->class_id & 1) ||
         !tenant_reads(l->tenant, r->key)) {
         return;
     }
-    l->failed = l->dump->kind == METADUMP_META ? !line_meta(l, r, class_id) : !line_mg(l, r);
+    l->failed = l->dump->kind == METADUMP_META ? !line_meta(l, r) : !line_mg(l, r);
 }
 
 /* Ends the previous line of a cachedump. A step must not stop at a line end: npm's memcached
@@ -102,7 +102,7 @@ class_line_end(const struct metadump *d, struct buf *out)
 }
 
 static void
-dump_class_record(void *arg, const struct store_record *r, uint8_t class_id)
+dump_class_record(void *arg, const struct store_record *r)
 {
     struct dump_lines *l = arg;
     struct metadump *d = l->dump;
@@ -110,7 +110,6 @@ dump_class_record(void *arg, const struct store_record *r, uint8_t class_id)
     struct slice key = r->key;
     size_t before = l->out->len;
 
-    (void)class_id;
     if (l->failed || d->items_left == 0 || !tenant_reads(l->tenant, key)) {
         return;
     }

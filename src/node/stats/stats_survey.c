@@ -89,12 +89,11 @@ survey_count(void *arg, const struct store_sample *sample)
 
 /* Appends "SIZE KEY" to a text of LARGEST_TEXT_MAX bytes. */
 static void
-largest_append(void *arg, const struct store_record *r, uint8_t class_id)
+largest_append(void *arg, const struct store_record *r)
 {
     char *text = arg;
     size_t len = strlen(text);
 
-    (void)class_id;
     if (!r->tombstone) {
         len += (size_t)snprintf(text + len, 16, len > 0 ? " %u " : "%u ", (unsigned)r->value.len);
         text[len + uri_encode(r->key, text + len)] = '\0';

@@ -30,13 +30,12 @@ struct dated_write {
 };
 
 static void
-dated_write_add(void *sample, const struct store_record *r, uint8_t class_id)
+dated_write_add(void *sample, const struct store_record *r)
 {
     bool counts = !r->tombstone && r->standing != STORE_SPARE;
     struct dated_write w = { store_time_of(r->version),
                              counts ? sizeof(struct item) + r->key.len + r->value.len : 0 };
 
-    (void)class_id;
     (void)!buf_add(sample, &w, sizeof w); /* without memory, the sample is smaller */
 }
 

@@ -248,11 +248,10 @@ pass_is_over(const struct pass *p)
 }
 
 static void
-pass_offer(void *arg, const struct store_record *r, uint8_t class_id)
+pass_offer(void *arg, const struct store_record *r)
 {
     struct pass *p = arg;
 
-    (void)class_id;
     if (store_may_spill(p->ctx->store, r) && r->value.len <= p->spill->value_max) {
         if (!p->spill->take(p->spill->arg, r)) {
             p->all->is_full = true;

@@ -22,11 +22,10 @@ store_end_lone_life(struct store *s, bool was_member, usec_t now)
 
 /* A delayed flush is about to be forgotten, so it takes effect early. */
 static void
-record_sweep(void *arg, const struct store_record *r, uint8_t class_id)
+record_sweep(void *arg, const struct store_record *r)
 {
     struct store_ctx *c = arg;
 
-    (void)class_id;
     if ((r->tombstone && r->version <= c->store->lone_until) || store_flush_due(c) != INT64_MAX) {
         (void)store_drop_foreign(c, r->key, store_hash(r->key), r->version);
     }

@@ -13,11 +13,10 @@
 #define HURRY_PART 16u           /* an urgent step is so many times longer */
 
 static void
-record_ignore(void *arg, const struct store_record *record, uint8_t class_id)
+record_ignore(void *arg, const struct store_record *record)
 {
     (void)arg;
     (void)record;
-    (void)class_id;
 }
 
 static uint64_t

@@ -100,11 +100,10 @@ struct press {
 };
 
 static void
-press_offer(void *arg, const struct store_record *r, uint8_t class_id)
+press_offer(void *arg, const struct store_record *r)
 {
     struct press *p = arg;
 
-    (void)class_id;
     if (store_may_spill(p->store, r) && r->value.len <= p->spill->value_max) {
         p->is_full = !p->spill->take(p->spill->arg, r);
     }
@@ -230,7 +229,7 @@ record_find(const struct run_flash_past *past, struct slice key)
 }
 
 static void
-record_note(void *arg, const struct store_record *r, uint8_t class_id)
+record_note(void *arg, const struct store_record *r)
 {
     struct run_flash_past *past = arg;
     struct flash_record copy = { .hash = store_hash(r->key),
@@ -241,7 +240,6 @@ record_note(void *arg, const struct store_record *r, uint8_t class_id)
                                  .is_value = !r->tombstone,
                                  .expires = r->expires != 0 };
 
-    (void)class_id;
     sim_need(buf_add(&past->records, &copy, sizeof copy));
     past->count++;
 }
@@ -315,9 +313,8 @@ run_flash_on_closed(void *arg, struct host *h)
 }
 
 static void
-stub_version_take(void *arg, const struct store_record *record, uint8_t class_id)
+stub_version_take(void *arg, const struct store_record *record)
 {
-    (void)class_id;
     *(uint64_t *)arg = record->place != 0 ? record->version : 0;
 }
 
@@ -336,14 +333,13 @@ run_flash_on_saved(struct run *r, struct host *h)
 /* A clock that is set back revives an expired record. A leftover may have been flushed. Touches
  * come later, from the log or a replica. */
 static void
-record_check(void *arg, const struct store_record *r, uint8_t class_id)
+record_check(void *arg, const struct store_record *r)
 {
     struct host *h = arg;
     struct run_flash_past *past = &run_current->flash.past[h->index];
     struct flash_record *had = record_find(past, r->key);
     bool is_leftover = h->flash->load.trust != FLASH_TRUST_ALL;
 
-    (void)class_id;
     if (had ? had->version != r->version || had->touches < r->touches
             : r->expires == 0 && !(is_leftover && r->version <= past->floor)) {
         sim_fail(h->world, "node %u restores a value of %.*s that it had %s", h->index,
@@ -381,16 +377,14 @@ run_flash_on_loaded(void *arg, struct host *h)
 }
 
 static void
-record_apply(void *arg, const struct store_record *r, uint8_t class_id)
+record_apply(void *arg, const struct store_record *r)
 {
-    (void)class_id;
     key_probe_apply(run_current, ((const struct host *)arg)->index, r->key, r->version);
 }
 
 static void
-version_take(void *arg, const struct store_record *record, uint8_t class_id)
+version_take(void *arg, const struct store_record *record)
 {
-    (void)class_id;
     *(uint64_t *)arg = record->version;
 }
 

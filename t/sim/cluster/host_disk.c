@@ -13,7 +13,7 @@ struct writing {
 };
 
 static void
-write_record(void *arg, const struct store_record *r, uint8_t class_id)
+write_record(void *arg, const struct store_record *r)
 {
     const struct writing *w = arg;
     struct removal_note note;
@@ -25,7 +25,6 @@ write_record(void *arg, const struct store_record *r, uint8_t class_id)
         .key_binary = r->key_binary,
     };
 
-    (void)class_id;
     if (r->place != 0 && r->touches != 0) {
         struct store_record touch = record_convert_to_touch(r);
 

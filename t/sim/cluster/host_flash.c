@@ -364,9 +364,8 @@ host_flash_last_run(const struct host *h)
 }
 
 static void
-record_discard(void *arg, const struct store_record *r, uint8_t class_id)
+record_discard(void *arg, const struct store_record *r)
 {
-    (void)class_id;
     store_leave_over(arg, r->key);
 }
 

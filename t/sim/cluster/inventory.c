@@ -33,9 +33,8 @@ holdings_add(const struct holdings *all, struct slice key, uint64_t version)
 }
 
 static void
-add_record(void *arg, const struct store_record *record, uint8_t class_id)
+add_record(void *arg, const struct store_record *record)
 {
-    (void)class_id;
     holdings_add(arg, record->key, record->version);
 }
 
@@ -79,9 +78,8 @@ add_applied(const struct holdings *all, const uint64_t *applied, const struct vi
 }
 
 static void
-take_version(void *arg, const struct store_record *record, uint8_t class_id)
+take_version(void *arg, const struct store_record *record)
 {
-    (void)class_id;
     *(uint64_t *)arg = record->version;
 }
 
@@ -344,9 +342,8 @@ run_take_inventory(struct run *r, const char *when)
 }
 
 static void
-print_record(void *arg, const struct store_record *record, uint8_t class_id)
+print_record(void *arg, const struct store_record *record)
 {
-    (void)class_id;
     printf("%" PRIx64 "%s%s", record->version & UINT64_C(0xfffffffff), record->tombstone ? "x" : "",
            (const char *)arg);
 }

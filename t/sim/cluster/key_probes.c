@@ -86,11 +86,10 @@ event_kind(const struct command *c, bool has_changed, const struct reply *reply)
 }
 
 static void
-version_lower(void *arg, const struct store_record *record, uint8_t class_id)
+version_lower(void *arg, const struct store_record *record)
 {
     uint64_t *version = arg;
 
-    (void)class_id;
     *version = record->version < *version ? record->version : *version;
 }
 
@@ -170,9 +169,8 @@ key_probe_changed(struct store_ctx *c, struct slice key)
 }
 
 static void
-value_find(void *arg, const struct store_record *record, uint8_t class_id)
+value_find(void *arg, const struct store_record *record)
 {
-    (void)class_id;
     *(bool *)arg |= !record->tombstone;
 }
 

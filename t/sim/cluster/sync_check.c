@@ -23,9 +23,8 @@ struct copy {
 };
 
 static void
-copy_take(void *arg, const struct store_record *record, uint8_t class_id)
+copy_take(void *arg, const struct store_record *record)
 {
-    (void)class_id;
     *(struct copy *)arg = (struct copy){ record->version, !record->tombstone };
 }
 

@@ -8,9 +8,8 @@
 #define EXPIRES_SOON 5u /* seconds */
 
 static void
-record_take(void *ret, const struct store_record *r, uint8_t class_id)
+record_take(void *ret, const struct store_record *r)
 {
-    (void)class_id;
     if (!r->tombstone) {
         *(struct store_record *)ret = *r;
     }

@@ -13,21 +13,20 @@ static struct slice watched;
 static char shown[SCENARIO_MACHINES_MAX][TEXT];
 
 static void
-record_describe(void *text, const struct store_record *r, uint8_t class_id)
+record_describe(void *text, const struct store_record *r)
 {
     size_t at = strlen(text);
 
-    (void)class_id;
     snprintf((char *)text + at, TEXT - at, " version %" PRIx64 ", touch %u%s%s%s%s", r->version,
              r->touches, r->tombstone ? ", deleted" : "", r->place != 0 ? ", on flash" : "",
              r->standing == STORE_SPARE ? ", spare" : "", r->is_new ? ", new" : "");
 }
 
 static void
-unverified_describe(void *text, const struct store_record *r, uint8_t class_id)
+unverified_describe(void *text, const struct store_record *r)
 {
     strcat(text, " unverified");
-    record_describe(text, r, class_id);
+    record_describe(text, r);
 }
 
 static void

@@ -327,9 +327,8 @@ stage_read(struct stage *s, unsigned node, const char *key)
 }
 
 static void
-record_take(void *ret, const struct store_record *r, uint8_t class_id)
+record_take(void *ret, const struct store_record *r)
 {
-    (void)class_id;
     if (!r->tombstone) {
         *(const char **)ret = r->value.ptr ? text_copy(r->value) : "a large value";
     }

@@ -142,13 +142,12 @@ struct looks {
 };
 
 static void
-look_at(void *arg, const struct store_record *r, uint8_t class_id)
+look_at(void *arg, const struct store_record *r)
 {
     static char bytes[1 << 20];
     struct looks *all = arg;
     struct look *l = &all->at[all->count];
 
-    (void)class_id;
     if (r->tombstone) {
         return;
     }

@@ -19,14 +19,14 @@ struct meddler {
 };
 
 static void
-meddle(void *arg, const struct store_record *r, uint8_t class_id)
+meddle(void *arg, const struct store_record *r)
 {
     struct meddler *m = arg;
     struct store_txn t;
     char key[32];
     int n;
 
-    cr_assert(class_id > 0);
+    cr_assert(r->class_id > 0);
     cr_assert_eq(sscanf(r->key.ptr, "k%d", &n), 1);
     if (n < SCANNED) {
         m->seen[n] = 1;

@@ -358,12 +358,12 @@ Test(store, concatenation_of_large_values)
 }
 
 static void
-scan_mark(void *arg, const struct store_record *r, uint8_t class_id)
+scan_mark(void *arg, const struct store_record *r)
 {
     unsigned char *seen = arg;
     int n;
 
-    cr_assert(class_id > 0);
+    cr_assert(r->class_id > 0);
     cr_assert_eq(sscanf(r->key.ptr, "k%d", &n), 1);
     seen[n]++;
     cr_assert_eq(r->value.len, r->key.len);
@@ -397,9 +397,8 @@ Test(store, a_scan_misses_nothing)
 
 /* The record of the key "k", as a scan shows it. */
 static void
-note_record(void *arg, const struct store_record *r, uint8_t class_id)
+note_record(void *arg, const struct store_record *r)
 {
-    (void)class_id;
     if (slice_is(r->key, "k")) {
         *(struct store_record *)arg = *r;
     }

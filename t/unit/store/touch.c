@@ -11,11 +11,10 @@
 static struct engine a, b; /* two replicas */
 
 static void
-record_merge(void *to, const struct store_record *r, uint8_t class_id)
+record_merge(void *to, const struct store_record *r)
 {
     struct store_record same = *r;
 
-    (void)class_id;
     (void)store_merge(((struct engine *)to)->ctx, &same);
 }
 

@@ -41,9 +41,8 @@ key_lookup_add(struct link *l, enum peer_lookup_kind kind, uint64_t hash)
 }
 
 static void
-state_set(void *arg, const struct store_record *r, uint8_t class_id)
+state_set(void *arg, const struct store_record *r)
 {
-    (void)class_id;
     *(char *)arg = (char)(r->tombstone ? 0 : 1 + r->frequency);
 }
 
@@ -66,7 +65,7 @@ struct absence {
  * Under another ring a third node may be the primary by now, unless this one is about to be.
  * The present primary then decides. */
 static void
-absence_apply(void *arg, const struct store_record *r, uint8_t class_id)
+absence_apply(void *arg, const struct store_record *r)
 {
     const struct absence *a = arg;
     struct worker *w = a->w;
@@ -74,7 +73,6 @@ absence_apply(void *arg, const struct store_record *r, uint8_t class_id)
     uint64_t hash = store_hash(r->key);
     uint16_t primary = view_primary(v, r->key, hash);
 
-    (void)class_id;
     if (r->tombstone || r->version > a->as_of || primary == VIEW_NO_NODE) {
         return;
     }

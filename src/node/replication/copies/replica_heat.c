@@ -212,13 +212,12 @@ struct survey {
 };
 
 static void
-survey_add(void *arg, const struct store_record *r, uint8_t class_id)
+survey_add(void *arg, const struct store_record *r)
 {
     struct survey *s = arg;
     const struct view *v = s->w->view;
     uint64_t hash = store_hash(r->key);
 
-    (void)class_id;
     if (r->tombstone || s->count == SURVEY_ITEMS) {
         return;
     }

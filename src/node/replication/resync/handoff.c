@@ -29,11 +29,10 @@ revival_as_of(const struct worker *w, struct slice key)
 }
 
 static void
-value_give_up(void *arg, const struct store_record *r, uint8_t class_id)
+value_give_up(void *arg, const struct store_record *r)
 {
     struct worker *w = arg;
 
-    (void)class_id;
     if (!r->tombstone) {
         store_drop_unverified(w->ctx, r->key, store_hash(r->key), r->version);
         metric_add(&w->metrics, M_OFFERS_OUTDATED, 1);
@@ -184,7 +183,7 @@ handoff_lost(struct request *r)
 
 /* -- verdicts ---------------------------------------------------------------------------------- */
 
-static void value_send(void *arg, const struct store_record *r, uint8_t class_id);
+static void value_send(void *arg, const struct store_record *r);
 
 static void
 value_on_read(struct worker *w, const struct flash_fetch_note *note, const struct store_record *r,
@@ -200,7 +199,7 @@ value_on_read(struct worker *w, const struct flash_fetch_note *note, const struc
     }
     struct link *l = peers_at(p, view_find(w->view, note->node));
     if (how == FLASH_READ_DONE && l && note->ring_number == w->view->ring_number) {
-        value_send(l, r, 0);
+        value_send(l, r);
         handoff_flush(l);
         return;
     }
@@ -209,14 +208,13 @@ value_on_read(struct worker *w, const struct flash_fetch_note *note, const struc
 }
 
 static void
-value_send(void *arg, const struct store_record *r, uint8_t class_id)
+value_send(void *arg, const struct store_record *r)
 {
     struct link *l = arg;
     struct worker *w = l->peers->worker;
     struct handoff *o = l->peers->offers;
     uint64_t rate = settings_resync_rate(w->node->settings);
 
-    (void)class_id;
     if (r->place != 0) {
         struct flash_fetch_note note = { .node = l->node, .ring_number = w->view->ring_number };
 
@@ -330,7 +328,7 @@ node_takes_offers(const struct view_node *n)
 }
 
 static void
-walk_record(void *arg, const struct store_record *r, uint8_t class_id)
+walk_record(void *arg, const struct store_record *r)
 {
     struct peers *p = arg;
     struct worker *w = p->worker;
@@ -339,7 +337,6 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
     uint16_t primary = view_primary(v, r->key, hash);
     struct link *l = peers_at(p, primary);
 
-    (void)class_id;
     if (v->part == VIEW_PART_PRIORITY &&
         write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_ONE) {
         return;
@@ -347,7 +344,7 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
     if (!r->tombstone && last_stop_outdates(w, r->key, hash)) {
         /* The repair after the early walk may still need it, to delete an even older value. */
         if (p->offers->stage != HANDOFF_EARLY) {
-            value_give_up(w, r, 0);
+            value_give_up(w, r);
         }
         return;
     }
@@ -444,13 +441,12 @@ walk_on(struct peers *p)
 }
 
 static void
-audit_record(void *arg, const struct store_record *r, uint8_t class_id)
+audit_record(void *arg, const struct store_record *r)
 {
     struct peers *p = arg;
     const struct view *v = p->worker->view;
     struct store_record bare = { .key = r->key, .value = SLICE(""), .version = r->version };
 
-    (void)class_id;
     if (r->tombstone || write_level_of_key(p->worker->node->settings, r->key) == WRITE_LEVEL_ONE) {
         return;
     }

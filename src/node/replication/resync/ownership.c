@@ -94,11 +94,10 @@ ring_is_adopted(const struct node *n, const struct view *v)
 }
 
 static void
-sweep_record(void *arg, const struct store_record *r, uint8_t class_id)
+sweep_record(void *arg, const struct store_record *r)
 {
     struct sweep *s = arg;
 
-    (void)class_id;
     if (s->marks) {
         stray_mark(s, r);
     }

@@ -399,14 +399,13 @@ reader_feed(struct step *step, struct reader *to, const struct store_record *r, 
 }
 
 static void
-step_on_record(void *arg, const struct store_record *r, uint8_t class_id)
+step_on_record(void *arg, const struct store_record *r)
 {
     struct step *step = arg;
     const struct view *v = step->worker->view;
     uint64_t hash = store_hash(r->key);
     uint16_t owner[VIEW_REPLICAS_MAX];
 
-    (void)class_id;
     step->scanned++;
     if (step->leader->query.flags & PEER_REPAIR) {
         reader_feed(step, step->leader, r, hash);

@@ -106,7 +106,7 @@ page_marks_new(const struct page *p, const struct store_record *r)
 }
 
 static void
-page_record(void *arg, const struct store_record *r, uint8_t class_id)
+page_record(void *arg, const struct store_record *r)
 {
     struct page *p = arg;
     struct worker *w = p->d->worker;
@@ -114,7 +114,6 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
     size_t inlined = r->pinned || known ? 0 : r->value.len, head;
     struct record out = record_convert_to_wire(w->node->store, r);
 
-    (void)class_id;
     if (!page_scan_wants(w, &p->query, r, store_hash(r->key))) {
         return;
     }

@@ -68,14 +68,13 @@ struct proof {
 
 /* Deletes a value that the note outdates. A replica does so only for an invalidation. */
 static void
-value_judge(void *arg, const struct store_record *r, uint8_t class_id)
+value_judge(void *arg, const struct store_record *r)
 {
     const struct proof *p = arg;
     struct worker *w = p->w;
     bool is_primary = view_primary(w->view, r->key, p->note.hash) == w->view->self;
     struct store_record tombstone = store_tombstone_over(w->ctx, r->key, r->version);
 
-    (void)class_id;
     if (r->tombstone || !removal_note_outdates(&p->note, r->version, r->touches)) {
         return;
     }

@@ -106,12 +106,11 @@ tombstone_offer(const struct listed *theirs)
 }
 
 static void
-newer_offer(void *arg, const struct store_record *r, uint8_t class_id)
+newer_offer(void *arg, const struct store_record *r)
 {
     struct listed *theirs = arg;
     const struct worker *w = theirs->primary->peers->worker;
 
-    (void)class_id;
     if (!slice_eq(r->key, theirs->key)) {
         return;
     }

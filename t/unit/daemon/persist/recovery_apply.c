@@ -23,9 +23,8 @@ put_back(const char *key, const char *value, uint64_t version)
 }
 
 static void
-own_reads_count(void *arg, const struct store_record *r, uint8_t class_id)
+own_reads_count(void *arg, const struct store_record *r)
 {
-    (void)class_id;
     *(unsigned *)arg += r->frequency == RECORD_HEAT_MAX && r->fetched;
 }
 

@@ -470,9 +470,8 @@ expiry_note(struct worker *w, const struct flash_fetch_note *note, const struct 
 }
 
 static void
-expiry_fetch(void *ttl, const struct store_record *r, uint8_t class_id)
+expiry_fetch(void *ttl, const struct store_record *r)
 {
-    (void)class_id;
     cr_assert(flash_fetch(m.node[PRIMARY].worker, r, expiry_note,
                           (struct flash_fetch_note){ .arg = ttl }));
 }
@@ -783,9 +782,8 @@ gat_waits_for_its_quorum(void)
 }
 
 static void
-value_restore(void *ctx, const struct store_record *r, uint8_t class_id)
+value_restore(void *ctx, const struct store_record *r)
 {
-    (void)class_id;
     cr_assert(store_stub_restore(ctx, store_hash(key), r->version, value_of(200), NULL));
 }
 

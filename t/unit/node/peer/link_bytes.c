@@ -44,10 +44,9 @@ end(void)
 TestSuite(link_bytes, .init = begin, .fini = end);
 
 static void
-record_count(void *arg, const struct store_record *r, uint8_t class_id)
+record_count(void *arg, const struct store_record *r)
 {
     (void)r;
-    (void)class_id;
     ++*(unsigned *)arg;
 }
 

@@ -99,11 +99,10 @@ Test(compressed_item, keeps_version_flags_expiry_and_last_access, LONG_ONLY)
 }
 
 static void
-record_check(void *arg, const struct store_record *r, uint8_t class_id)
+record_check(void *arg, const struct store_record *r)
 {
     char key[32] = "";
 
-    (void)class_id;
     memcpy(key, r->key.ptr, r->key.len);
     *(uint32_t *)arg += slice_eq(r->value, text_value(TEXT_JSON, (uint32_t)atol(key + 5), room));
 }

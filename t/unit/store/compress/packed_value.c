@@ -169,12 +169,11 @@ Test(packed_value, gets_miss_while_unread_replies_take_too_much_memory)
 }
 
 static void
-record_check(void *arg, const struct store_record *r, uint8_t class_id)
+record_check(void *arg, const struct store_record *r)
 {
     struct iovec first;
     struct value_cursor v;
 
-    (void)class_id;
     value_cursor_init(&v, e.store, r->pinned);
     cr_assert_eq(value_cursor_iov(&v, e.store, &first, 1), 1);
     cr_expect(r->value.len == MOST && item_is_document(r->pinned, 0, MOST));

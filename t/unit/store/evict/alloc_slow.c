@@ -138,11 +138,10 @@ Test(alloc_slow, classic_classes_that_take_turns_stay_within_the_limit, LONG_ONL
 }
 
 static void
-mark_seen(void *arg, const struct store_record *r, uint8_t class_id)
+mark_seen(void *arg, const struct store_record *r)
 {
     char digits[8] = "";
 
-    (void)class_id;
     memcpy(digits, r->key.ptr + 1, 7);
     ((bool *)arg)[atoi(digits)] = true;
 }

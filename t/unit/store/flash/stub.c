@@ -33,9 +33,8 @@ end(void)
 TestSuite(stub, .init = begin, .fini = end);
 
 static void
-record_keep(void *arg, const struct store_record *r, uint8_t class_id)
+record_keep(void *arg, const struct store_record *r)
 {
-    (void)class_id;
     *(struct store_record *)arg = *r;
 }
 

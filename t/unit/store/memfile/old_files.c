@@ -102,12 +102,12 @@ mixed_put(struct engine *e, uint32_t n)
 }
 
 static void
-record_sum(void *arg, const struct store_record *r, uint8_t class_id)
+record_sum(void *arg, const struct store_record *r)
 {
     const uint64_t fields[] = {
         store_hash(r->key), r->version,  r->cas,      r->client_flags, r->expires,
         r->accessed,        r->fetched,  r->frequency, r->stale,       r->win_sent,
-        r->key_binary,      r->tombstone, class_id,   r->size,
+        r->key_binary,      r->tombstone, r->class_id, r->size,
         r->pinned == NULL && !r->tombstone ? store_hash(r->value) : 0
     };
 

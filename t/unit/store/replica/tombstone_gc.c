@@ -208,11 +208,10 @@ Test(tombstone_gc, copy_that_a_touch_has_overtaken_is_rejected)
 }
 
 static void
-note_as_of(void *arg, const struct store_record *r, uint8_t class_id)
+note_as_of(void *arg, const struct store_record *r)
 {
     uint64_t *as_of = arg;
 
-    (void)class_id;
     *as_of = r->as_of;
 }
 

@@ -35,10 +35,9 @@ confirm(struct engine *e, const char *key, uint64_t version, size_t len)
 }
 
 static void
-count_record(void *arg, const struct store_record *r, uint8_t class_id)
+count_record(void *arg, const struct store_record *r)
 {
     (void)r;
-    (void)class_id;
     ++*(unsigned *)arg;
 }
 
@@ -59,9 +58,8 @@ shown(struct engine *e)
 }
 
 static void
-drop_record(void *arg, const struct store_record *r, uint8_t class_id)
+drop_record(void *arg, const struct store_record *r)
 {
-    (void)class_id;
     store_drop_unverified(arg, r->key, store_hash(r->key), r->version);
 }
 

@@ -176,9 +176,8 @@ Test(page_scan, a_megabyte_is_in_flight_on_a_slow_link_and_all_keys_arrive, LONG
 }
 
 static void
-group_count(void *arg, const struct store_record *r, uint8_t class_id)
+group_count(void *arg, const struct store_record *r)
 {
-    (void)class_id;
     ((int64_t *)arg)[__builtin_ctz(store_group_of(store_hash(r->key)))]++;
 }
 

@@ -121,9 +121,8 @@ get(void)
 }
 
 static void
-version_take(void *arg, const struct store_record *r, uint8_t class_id)
+version_take(void *arg, const struct store_record *r)
 {
-    (void)class_id;
     *(uint64_t *)arg = r->version;
 }
 
