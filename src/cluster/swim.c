@@ -506,7 +506,7 @@ swim_member_at(const struct swim *s, size_t i, struct swim_member *ret)
     }
     m = &s->table.at[i];
     *ret = (struct swim_member){ m->info, (enum member_state)m->state, m->since,
-                                 member_incarnation(m), (enum swim_exit)m->last_exit };
+                                 member_incarnation(m), (enum swim_exit)m->last_exit, 0 };
     return true;
 }
 

@@ -34,7 +34,7 @@ membership_progress_get(const struct node *n, struct membership_progress *ret)
     *ret = (struct membership_progress){
         .adopted = atomic_load_explicit(&n->maintenance_seen, memory_order_acquire),
         .swept = atomic_load_explicit(&n->swept, memory_order_acquire),
-        .seen = UINT64_MAX,
+        .seen = workers_oldest_view(n),
         .copied = UINT64_MAX,
         .gap = atomic_load_explicit(&n->gap, memory_order_acquire),
         .unverified = store_unverified(n->store) > 0,
@@ -50,13 +50,11 @@ membership_progress_get(const struct node *n, struct membership_progress *ret)
         .votes_saved = atomic_load_explicit(&n->votes_saved, memory_order_acquire),
     };
     for (unsigned i = 0; i < n->worker_count; i++) {
-        uint64_t seen = atomic_load_explicit(&n->workers[i]->view_seen, memory_order_acquire);
         uint64_t adopted = atomic_load_explicit(&n->workers[i]->applied_view, memory_order_acquire);
         uint64_t copied = atomic_load_explicit(&n->workers[i]->copied, memory_order_acquire);
 
         ret->adopted = adopted < ret->adopted || i == 0 ? adopted : ret->adopted;
         ret->unacked += atomic_load_explicit(&n->workers[i]->unacked, memory_order_relaxed);
-        ret->seen = seen < ret->seen ? seen : ret->seen;
         ret->copied = copied < ret->copied ? copied : ret->copied;
     }
     ret->dropped_at = atomic_load_explicit(&n->dropped_at, memory_order_acquire); /* as of those */

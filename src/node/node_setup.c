@@ -305,13 +305,13 @@ node_free(struct node *n)
     gateway_table_free(n->gateways);
     gateway_inbox_fini(&n->inbox);
     free(n->near);
-    request_dedup_free(n->requests);
-    key_filter_free(n->missed_keys);
+    free(n->requests);
+    free(n->missed_keys);
     key_heat_free(n->heat);
     free(n->kept);
     buf_free(&n->strays);
     page_scan_free(n->page_scan);
-    key_filter_free(n->stand_in_keys);
+    free(n->stand_in_keys);
     store_free(n->store);
     stats_survey_free(n->stats_survey);
     prefix_traffic_free(n->prefix_traffic);

@@ -16,16 +16,12 @@ void
 view_reclaim_sweep(struct view_reclaim *all)
 {
     const struct node *n = all->node;
-    uint64_t seen = UINT64_MAX;
 
     if (all->newest == NULL || all->newest->next == NULL) {
         return;
     }
-    for (unsigned i = 0; i < n->worker_count; i++) {
-        uint64_t one = atomic_load_explicit(&n->workers[i]->view_seen, memory_order_acquire);
+    uint64_t seen = workers_oldest_view(n);
 
-        seen = one < seen ? one : seen;
-    }
     if (atomic_load_explicit(&n->maintenance_seen, memory_order_acquire) < seen) {
         seen = atomic_load_explicit(&n->maintenance_seen, memory_order_acquire);
     }

@@ -224,3 +224,32 @@ worker_wall_ms(const struct worker *w)
 {
     return store_wall(w->node->store, w->now) / USEC_PER_MSEC;
 }
+
+static inline enum write_level
+worker_level_of(const struct worker *w, struct slice key)
+{
+    return write_level_of_key(w->node->settings, key);
+}
+
+/* True if the key has a verified value. Takes no lock, and counts no access. */
+static inline bool
+worker_has_value(const struct worker *w, struct slice key, uint64_t hash)
+{
+    struct store_hit hit;
+
+    return store_get(w->ctx, key, hash, STORE_PEEK | STORE_NO_VALUE, &hit) == STORE_HIT;
+}
+
+/* Returns the number of the oldest view that a worker uses. Any thread. */
+static inline uint64_t
+workers_oldest_view(const struct node *n)
+{
+    uint64_t oldest = UINT64_MAX;
+
+    for (unsigned i = 0; i < n->worker_count; i++) {
+        uint64_t seen = atomic_load_explicit(&n->workers[i]->view_seen, memory_order_acquire);
+
+        oldest = seen < oldest ? seen : oldest;
+    }
+    return oldest;
+}

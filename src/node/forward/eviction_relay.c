@@ -133,7 +133,7 @@ eviction_relay_step(struct peers *p, usec_t now)
             link_poll(l, now);
         }
     }
-    p->due = g->events_at < p->due ? g->events_at : p->due;
+    peers_wake_by(p, g->events_at);
 }
 
 size_t

@@ -77,7 +77,7 @@ forward_retry_start(struct request *r, usec_t at)
     }
     p->retrying_last = r;
     p->retrying_at = at < p->retrying_at || p->retrying == r ? at : p->retrying_at;
-    p->due = at < p->due ? at : p->due;
+    peers_wake_by(p, at);
 }
 
 void

@@ -78,8 +78,7 @@ on_part(struct link *l, const struct peer_frame *f, struct slice body, usec_t no
     if (copy_fetch_awaits(l, f->id)) {
         return copy_fetch_on_frame(l, f, body, now);
     }
-    return resync_awaits(l, f->id) ? resync_on_chunk(l, f, body, now)
-                                   : forward_on_chunk(l, f, body);
+    return resync_awaits(l, f->id) ? resync_on_page(l, f, body, now) : forward_on_chunk(l, f, body);
 }
 
 static bool

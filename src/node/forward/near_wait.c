@@ -7,7 +7,7 @@ deadline_plan(struct peers *p, uint64_t claim)
 {
     usec_t deadline = near_table_deadline(claim);
 
-    p->due = deadline < p->due ? deadline : p->due;
+    peers_wake_by(p, deadline);
 }
 
 bool

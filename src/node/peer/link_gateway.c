@@ -290,7 +290,7 @@ static void
 poll_plan(struct peers *p, usec_t now)
 {
     p->gateway.poll_at = p->gateway.poll_at != 0 ? p->gateway.poll_at : now + POLL_AFTER;
-    p->due = p->gateway.poll_at < p->due ? p->gateway.poll_at : p->due;
+    peers_wake_by(p, p->gateway.poll_at);
 }
 
 void

@@ -405,13 +405,13 @@ void
 peers_hold(struct peers *p, struct client *d)
 {
     blocked_begin(d, BLOCKED_VIEW);
-    p->due = p->worker->now + HELD_LOOK < p->due ? p->worker->now + HELD_LOOK : p->due;
+    peers_wake_by(p, p->worker->now + HELD_LOOK);
 }
 
 void
 peers_look_soon(struct peers *p)
 {
-    p->due = p->worker->now + TURNS_LOOK < p->due ? p->worker->now + TURNS_LOOK : p->due;
+    peers_wake_by(p, p->worker->now + TURNS_LOOK);
 }
 
 bool
@@ -536,7 +536,7 @@ peers_tick(struct peers *p, usec_t now)
         link_route_step(l, now);
         p->ops->report_gap(l);
         due = link_due(l, now);
-        p->due = due < p->due ? due : p->due;
+        peers_wake_by(p, due);
         if (!l->first && !l->open_frame && l->out.unsent == 0) {
             sendq_drop(&l->out, &p->pool); /* an idle link keeps no block */
         }

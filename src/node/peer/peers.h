@@ -188,6 +188,32 @@ peers_at(const struct peers *p, uint16_t target)
     return p && target < p->at_count ? p->at[target] : NULL;
 }
 
+/* Returns the link's node in the worker's view, or NULL. */
+static inline const struct view_node *
+peers_node_of(const struct link *l)
+{
+    const struct view *v = l->peers->worker->view;
+    uint16_t at = v ? view_find(v, l->node) : VIEW_NO_NODE;
+
+    return at != VIEW_NO_NODE ? &v->node[at] : NULL;
+}
+
+/* True if that node is in the view, and has the capability. */
+static inline bool
+peers_node_can(const struct link *l, enum member_capability capability)
+{
+    const struct view_node *n = peers_node_of(l);
+
+    return n && member_can(&n->info, capability);
+}
+
+/* Makes the next tick come at that time or earlier. */
+static inline void
+peers_wake_by(struct peers *p, usec_t at)
+{
+    p->due = at < p->due ? at : p->due;
+}
+
 /* Registers a link with an open frame for peers_finish(). */
 static inline void
 peers_mark_open(struct peers *p, struct link *l)

@@ -17,26 +17,11 @@ struct invalidation {
     char body[INVALIDATION_KEYS_MAX * BLOCK_NOTE];
 };
 
-static bool
-link_can(const struct link *l, enum member_capability capability)
-{
-    const struct view *v = l->peers->worker->view;
-    uint16_t at = view_find(v, l->node);
-
-    return at != VIEW_NO_NODE && member_can(&v->node[at].info, capability);
-}
-
-bool
-invalidation_is_welcome(const struct link *l)
-{
-    return link_can(l, CAN_REMOVALS);
-}
-
 bool
 invalidation_send(struct link *l, const struct peer_frame *f, const char *body)
 {
     return l && l->state == LINK_UP && l->out.unsent < LINK_QUEUE_MAX &&
-           invalidation_is_welcome(l) && link_send_frame(l, f, body);
+           peers_node_can(l, CAN_REMOVALS) && link_send_frame(l, f, body);
 }
 
 static void
@@ -80,7 +65,7 @@ overdue_frames_add(struct link *l)
 
     for (struct request *r = l->oldest; r; r = r->newer) {
         if (r->sent_at + OVERDUE > p->worker->now) {
-            p->due = r->sent_at + OVERDUE < p->due ? r->sent_at + OVERDUE : p->due;
+            peers_wake_by(p, r->sent_at + OVERDUE);
             return;
         }
         invalidation_add_frame(l, r);
@@ -115,10 +100,10 @@ invalidation_add(struct link *l, const struct record *r)
         store_key_note(w->node->store, r->key, store_hash(r->key), r->version);
     /* At the other levels the write has failed, and the replica has the last acknowledged one. It
      * still has to compare after a ring change if another replica may have got the write. */
-    bool is_named = write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_ONE;
+    bool is_named = worker_level_of(w, r->key) == WRITE_LEVEL_ONE;
     bool has_others = w->view->replicas > 2 || w->view->next_ring_id != w->view->ring_id;
 
-    if ((!is_named && !has_others) || !invalidation_is_welcome(l)) {
+    if ((!is_named && !has_others) || !peers_node_can(l, CAN_REMOVALS)) {
         return;
     }
     l->invalidation = l->invalidation ? l->invalidation : calloc(1, sizeof *l->invalidation);
@@ -128,7 +113,7 @@ invalidation_add(struct link *l, const struct record *r)
     }
     l->invalidation->is_due = true;
     if (is_named) {
-        key.digest = link_can(l, CAN_DIGESTS) ? key.digest : 0;
+        key.digest = peers_node_can(l, CAN_DIGESTS) ? key.digest : 0;
         entry_write_removal(&key,
                             l->invalidation->body + (size_t)l->invalidation->count++ * BLOCK_NOTE);
     }

@@ -28,7 +28,5 @@ void invalidation_add_frame(struct link *l, struct request *frame);
 /* Sends what these calls have collected, and starts a comparison if due. For peers_tick(). */
 void invalidation_step(struct peers *p);
 
-/* True if the link's node takes frames of REMOVALS. */
-bool invalidation_is_welcome(const struct link *l);
-/* Sends such a frame if the link is up and has room; returns true if so. l may be NULL. */
+/* Sends a frame of REMOVALS if the link and its node can take it; true if so. l may be NULL. */
 bool invalidation_send(struct link *l, const struct peer_frame *f, const char *body);

@@ -79,7 +79,7 @@ prefix_sync_step(struct peers *p)
             continue;
         }
         if (l->prefixes_sent != 0 && w->now < l->prefixes_at) {
-            p->due = l->prefixes_at < p->due ? l->prefixes_at : p->due;
+            peers_wake_by(p, l->prefixes_at);
         } else if (rules_send(l)) {
             l->prefixes_sent = changes;
             l->prefixes_at = w->now + SEND_EVERY;

@@ -158,8 +158,7 @@ quorum_may_have_rival(const struct worker *w)
 bool
 quorum_is_pending(const struct worker *w, const struct command *c)
 {
-    return c->op != OP_FLUSH_ALL &&
-           write_level_of_key(w->node->settings, c->key) == WRITE_LEVEL_QUORUM &&
+    return c->op != OP_FLUSH_ALL && worker_level_of(w, c->key) == WRITE_LEVEL_QUORUM &&
            quorum_check(w, c) == QUORUM_WAIT;
 }
 

@@ -4,6 +4,7 @@
 #include "node/replication/missed_writes.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
+#include "node/replication/resync/handoff.h"
 #include "node/replication/resync/repair.h"
 #include "node/wal/record_convert.h"
 #include "node/wal/wal_buffer.h"
@@ -113,7 +114,7 @@ record_merge(struct worker *w, struct store_record *r)
 {
     struct wal_buffer *j = w->node->wal;
 
-    if (write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE) {
+    if (worker_level_of(w, r->key) != WRITE_LEVEL_ONE) {
         r->ignores = STORE_DOUBTS_ALL;
     }
     enum store_merged merged =
@@ -255,7 +256,7 @@ record_verify(struct worker *w, struct replica_apply *in, const struct source *f
     }
     /* An older value may be the last acknowledged one, so it stays until the new one comes. */
     if (is_replicated && (verdict == STORE_MISSING || verdict == STORE_PURGED) &&
-        write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE) {
+        worker_level_of(w, r->key) != WRITE_LEVEL_ONE) {
         in->lacking = from->id + 1;
         return;
     }
@@ -402,7 +403,7 @@ record_set_policy(const struct worker *w, enum arrival how, struct store_record 
     struct arrival_receiver to = {
         .role = v && v->self != VIEW_NO_NODE ? copy_role_as_owner(v, r->key, store_hash(r->key))
                                              : COPY_ROLE_NONE,
-        .keeps_copies = write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE,
+        .keeps_copies = worker_level_of(w, r->key) != WRITE_LEVEL_ONE,
         .has_steady_ages = v && !v->was_away,
         .ring_changes = v && v->next != v->ring,
     };
@@ -446,7 +447,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         struct record r;
 
         if (record_codec_read(&body, &r) != PEER_OK) {
-            repair_flush(w);
+            handoff_flush(w->peers);
             return REPLICA_APPLY_BAD;
         }
         bool is_late = told && record_is_late(w, f, &r);
@@ -479,7 +480,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         }
     }
     if (page.as_of != 0) {
-        repair_flush(w);
+        handoff_flush(w->peers);
     }
     metric_add(&w->metrics, told ? M_COPIES_TAKEN : page_metric, f->count);
     return body.len == 0 ? end : REPLICA_APPLY_BAD;
@@ -494,7 +495,7 @@ static bool
 value_is_awaited(const struct worker *w, const struct replica_apply_value *v)
 {
     return arrival_is_replicated(v->from.how) &&
-           write_level_of_key(w->node->settings, v->record.key) != WRITE_LEVEL_ONE;
+           worker_level_of(w, v->record.key) != WRITE_LEVEL_ONE;
 }
 
 /* Takes a value off the list; merged or dropped. */

@@ -42,7 +42,7 @@ _Static_assert(sizeof(struct held_reply) + 160 <= DEFERRED_POOLED_BYTES,
 bool
 replica_wait_begin(struct exec_ctx *x, const struct command *c)
 {
-    x->acks.level = write_level_of_key(x->worker->node->settings, c->key);
+    x->acks.level = worker_level_of(x->worker, c->key);
     if (atomic_load_explicit(&x->worker->node->failover_is_near, memory_order_relaxed) &&
         x->acks.level == WRITE_LEVEL_ONE) {
         x->acks.level = WRITE_LEVEL_ALL; /* the failover would undo what no replica has */
@@ -112,7 +112,7 @@ held_conclude(struct worker *w, struct held_reply *m)
     if (verdict == QUORUM_WAIT) {
         m->unagreed_next = w->held_unagreed;
         w->held_unagreed = m;
-        w->peers->due = next < w->peers->due ? next : w->peers->due;
+        peers_wake_by(w->peers, next);
         return;
     }
     m->failed = m->failed || verdict == QUORUM_REFUSE;

@@ -149,7 +149,6 @@ frame_open(struct link *l, size_t n)
 {
     struct peers *p = l->peers;
     struct request *r = l->copying;
-    uint16_t target;
 
     if (r && r->len + n <= SENDQ_BLOCK && r->count < UINT16_MAX) {
         return r;
@@ -159,11 +158,10 @@ frame_open(struct link *l, size_t n)
     if (!r) {
         return NULL;
     }
-    target = view_find(p->worker->view, l->node);
-    r->len += (uint32_t)peer_write_records_head(
-        worker_wall_ms(p->worker),
-        target == VIEW_NO_NODE ? 0 : p->worker->view->node[target].entry_stamp,
-        r->block->bytes + r->len);
+    const struct view_node *to = peers_node_of(l);
+
+    r->len += (uint32_t)peer_write_records_head(worker_wall_ms(p->worker), to ? to->entry_stamp : 0,
+                                                r->block->bytes + r->len);
     l->copying = r;
     peers_mark_open(p, l);
     return r;
@@ -569,9 +567,7 @@ frame_empty(struct request *r)
 void
 replicate_resend(struct link *l, struct request *r)
 {
-    const struct view *v = l->peers->worker->view;
-    uint16_t target = v ? view_find(v, l->node) : VIEW_NO_NODE;
-    const struct view_node *n = target == VIEW_NO_NODE ? NULL : &v->node[target];
+    const struct view_node *n = peers_node_of(l);
     bool is_here = !l->is_gone && n && !view_node_is_out(n);
 
     if (r->kind == REQUEST_OFFER) {

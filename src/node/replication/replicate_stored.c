@@ -103,7 +103,7 @@ replicate_values_of(struct link *l, struct request *frame)
     for (uint16_t i = 0; i < frame->count && record_codec_read(&rest, &r) == PEER_OK; i++) {
         uint64_t hash = store_hash(r.key);
 
-        if (r.known && write_level_of_key(w->node->settings, r.key) != WRITE_LEVEL_ONE &&
+        if (r.known && worker_level_of(w, r.key) != WRITE_LEVEL_ONE &&
             view_primary(w->view, r.key, hash) == w->view->self) {
             store_show(w->ctx, hash, STORE_VERIFIED, value_shown, l);
         }

@@ -47,12 +47,6 @@ request_dedup_new(uint64_t memory_bytes)
     return r;
 }
 
-void
-request_dedup_free(struct request_dedup *r)
-{
-    free(r);
-}
-
 uint64_t
 request_dedup_id(uint32_t origin, uint64_t id, unsigned index)
 {

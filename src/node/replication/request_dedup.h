@@ -16,9 +16,8 @@
 
 struct request_dedup;
 
-/* Returns NULL if out of memory. Free with request_dedup_free(). */
+/* Returns NULL if out of memory. Free it with free(). */
 struct request_dedup *request_dedup_new(uint64_t memory_bytes);
-void request_dedup_free(struct request_dedup *r);
 
 /* The id of a command: the index-th of frame id of that origin (proto/peer.h); never 0. */
 uint64_t request_dedup_id(uint32_t origin, uint64_t id, unsigned index);

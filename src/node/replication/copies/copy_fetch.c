@@ -59,10 +59,10 @@ static void
 fetch_schedule(struct link *l)
 {
     const struct copy_fetch *c = l->fetch;
-    usec_t now = l->peers->worker->now, due = c->pull.next > now ? c->pull.next : now;
+    usec_t now = l->peers->worker->now;
 
-    if (c->pull.id == 0 && l->state == LINK_UP && fetch_has_work(c) && due < l->peers->due) {
-        l->peers->due = due;
+    if (c->pull.id == 0 && l->state == LINK_UP && fetch_has_work(c)) {
+        peers_wake_by(l->peers, c->pull.next > now ? c->pull.next : now);
     }
 }
 

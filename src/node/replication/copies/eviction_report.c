@@ -29,9 +29,9 @@ static void
 waiting_add(struct link *l, const char *hashes, size_t len)
 {
     const struct worker *w = l->peers->worker;
-    uint16_t at = w->view ? view_find(w->view, l->node) : VIEW_NO_NODE;
+    const struct view_node *n = peers_node_of(l);
 
-    if (at == VIEW_NO_NODE || (l->state != LINK_UP && view_node_is_out(&w->view->node[at]))) {
+    if (!n || (l->state != LINK_UP && view_node_is_out(n))) {
         return;
     }
     struct eviction_report *e = l->evictions ? l->evictions : (l->evictions = calloc(1, sizeof *e));

@@ -169,8 +169,8 @@ key_lookup_run(struct peers *p, usec_t now)
     }
     p->lookups_at = is_time ? now + SEND_EVERY : p->lookups_at;
     p->kept_until = questions_queue(p) ? now + SEND_EVERY : p->kept_until;
-    if (now < p->kept_until && now + KEPT_LOOK < p->due) {
-        p->due = now + KEPT_LOOK;
+    if (now < p->kept_until) {
+        peers_wake_by(p, now + KEPT_LOOK);
     }
     for (struct link *l = p->first; l; l = l->next) {
         const struct key_lookup *k = l->lookups;
@@ -225,30 +225,6 @@ key_lookup_on_reply(struct link *l, const struct peer_frame *f, struct slice bod
 
 /* -- serving ----------------------------------------------------------------------------------- */
 
-static void
-hot_serve(struct worker *w, const struct peer_lookup *lookup, struct slice body)
-{
-    struct link *primary = peers_at(w->peers, view_find(w->view, lookup->from));
-    uint64_t hash;
-
-    while (peer_read_hash(&body, &hash) == PEER_OK) {
-        if (!store_count_access(w->ctx, hash)) {
-            copy_fetch_want(primary, hash);
-        }
-    }
-}
-
-static void
-gone_serve(struct worker *w, const struct peer_lookup *lookup, struct slice body)
-{
-    uint64_t hash;
-
-    while (w->view && peer_read_hash(&body, &hash) == PEER_OK) {
-        absence_note((struct absence){ w, lookup->ring, lookup->as_of, (uint32_t)lookup->from },
-                     hash);
-    }
-}
-
 /* Writes the state of each key. A write that begins later has a version above reply->as_of. */
 static void
 kept_serve(struct worker *w, struct slice body, struct peer_found *reply, char *out)
@@ -265,18 +241,23 @@ kept_serve(struct worker *w, struct slice body, struct peer_found *reply, char *
     }
 }
 
+/* Handles one key of any other kind of lookup. */
 static void
-sample_serve(struct worker *w, struct slice body, struct peer_found *reply)
+hash_serve(struct worker *w, const struct peer_lookup *lookup, uint64_t hash,
+           struct peer_found *reply)
 {
-    uint64_t hash;
+    char state = 0;
 
-    while (peer_read_hash(&body, &hash) == PEER_OK) {
-        char state = 0;
-
+    if (lookup->kind == PEER_LOOKUP_SAMPLE) {
         store_show(w->ctx, hash, STORE_VERIFIED | STORE_NO_VALUES, state_set, &state);
-        reply->count++;
-        reply->present = (uint16_t)(reply->present + (state != 0));
+    } else if (lookup->kind == PEER_LOOKUP_GONE && w->view) {
+        absence_note((struct absence){ w, lookup->ring, lookup->as_of, (uint32_t)lookup->from },
+                     hash);
+    } else if (lookup->kind == PEER_LOOKUP_HOT && !store_count_access(w->ctx, hash)) {
+        copy_fetch_want(peers_at(w->peers, view_find(w->view, lookup->from)), hash);
     }
+    reply->count++;
+    reply->present = (uint16_t)(reply->present + (state != 0));
 }
 
 bool
@@ -296,20 +277,18 @@ key_lookup_serve(struct client *d, const struct peer_frame *f, struct slice body
     if (!w->view && !found.is_gone) {
         return true;
     }
-    if (lookup.kind == PEER_LOOKUP_HOT) {
-        hot_serve(w, &lookup, body);
-        return true;
-    }
-    if (WORKER_TX_BYTES - w->tx_used <
-        REPLY_WRITER_ROOM + PEER_HEADER + BATCH_ROOM * PEER_FOUND_KEY) {
+    if (lookup.kind != PEER_LOOKUP_HOT &&
+        WORKER_TX_BYTES - w->tx_used <
+            REPLY_WRITER_ROOM + PEER_HEADER + BATCH_ROOM * PEER_FOUND_KEY) {
         return false;
     }
-    if (found.is_gone) {
-        gone_serve(w, &lookup, body);
-        found.count = lookup.count;
-    } else if (!found.is_each) {
-        sample_serve(w, body, &found);
-    } else if (lookup.ring == w->view->ring_digest && absence_is_certain(w)) {
+    while (!found.is_each && peer_read_hash(&body, &hash) == PEER_OK) {
+        hash_serve(w, &lookup, hash, &found);
+    }
+    if (lookup.kind == PEER_LOOKUP_HOT) {
+        return true; /* it has no reply */
+    }
+    if (found.is_each && lookup.ring == w->view->ring_digest && absence_is_certain(w)) {
         for (struct slice rest = body; lookup.evicts && peer_read_hash(&rest, &hash) == PEER_OK;) {
             store_evict_if_old(w->ctx, hash);
             w->peers->due = w->now; /* further replicas get its report */

@@ -231,7 +231,7 @@ survey_add(void *arg, const struct store_record *r)
         s->own[s->own_count++] = (struct key_heat_item){ .hash = hash, .bytes = r->size };
     } else if (r->standing == STORE_SPARE) {
         s->spare_bytes += r->size;
-    } else if (write_level_of_key(s->w->node->settings, r->key) == WRITE_LEVEL_ONE) {
+    } else if (worker_level_of(s->w, r->key) == WRITE_LEVEL_ONE) {
         s->copy_bytes += r->size;
     } else {
         part->kept_bytes += r->size;

@@ -23,7 +23,7 @@
 static uint64_t
 revival_as_of(const struct worker *w, struct slice key)
 {
-    bool is_quorum = write_level_of_key(w->node->settings, key) == WRITE_LEVEL_QUORUM;
+    bool is_quorum = worker_level_of(w, key) == WRITE_LEVEL_QUORUM;
 
     return w->view->has_missed && !is_quorum ? last_stop_as_of(w, key) : UINT64_MAX;
 }
@@ -42,11 +42,8 @@ value_give_up(void *arg, const struct store_record *r)
 void
 handoff_revive(struct worker *w, struct slice key, uint64_t hash)
 {
-    struct store_hit hit;
-
     /* The first lookup takes no lock, so hits do not pay for one. */
-    if (store_unverified(w->node->store) == 0 ||
-        store_get(w->ctx, key, hash, STORE_PEEK | STORE_NO_VALUE, &hit) == STORE_HIT) {
+    if (store_unverified(w->node->store) == 0 || worker_has_value(w, key, hash)) {
         return;
     }
     if (last_stop_outdates(w, key, hash)) {
@@ -70,8 +67,8 @@ flush_was_missed(const struct worker *w)
            store_flush_floor(s) > store_version_at(s, w->view->unflushed_at);
 }
 
-void
-handoff_flush(struct link *l)
+static void
+frame_send(struct link *l)
 {
     struct request *r = l->offering;
     const struct worker *w = l->peers->worker;
@@ -99,6 +96,14 @@ handoff_flush(struct link *l)
     link_send_block(l, r, &f);
 }
 
+void
+handoff_flush(struct peers *p)
+{
+    for (struct link *l = p ? p->first : NULL; l; l = l->next) {
+        frame_send(l);
+    }
+}
+
 static bool
 frame_takes(const struct request *r, size_t n, uint64_t as_of)
 {
@@ -120,7 +125,7 @@ frame_open(struct link *l, size_t n, uint64_t as_of)
     if (l->offering && frame_takes(l->offering, n, as_of)) {
         return true;
     }
-    handoff_flush(l);
+    frame_send(l);
     l->offering = l->state == LINK_UP ? replicate_frame_new(l) : NULL;
     if (!l->offering) {
         return false;
@@ -139,20 +144,18 @@ frame_open(struct link *l, size_t n, uint64_t as_of)
 static bool
 frame_add(struct link *l, const struct store_record *record, bool with_value)
 {
-    const struct view *v = l->peers->worker->view;
-    struct record r = record_convert_to_wire(l->peers->worker->node->store, record);
-    bool is_wanted = r.touches != 0 || write_level_of_key(l->peers->worker->node->settings,
-                                                          r.key) != WRITE_LEVEL_ONE;
-    uint16_t to = is_wanted && record->is_new ? view_find(v, l->node) : VIEW_NO_NODE;
+    const struct worker *w = l->peers->worker;
+    struct record r = record_convert_to_wire(w->node->store, record);
+    bool is_wanted = r.touches != 0 || worker_level_of(w, r.key) != WRITE_LEVEL_ONE;
 
     /* The primary ranks other offers as old. At level one, the new keys of a node that has been
      * away would displace the hot ones. */
-    r.is_new = to != VIEW_NO_NODE && member_can(&v->node[to].info, CAN_AGES);
+    r.is_new = is_wanted && record->is_new && peers_node_can(l, CAN_AGES);
     if (!with_value && r.value.len > 0) {
         r.value.ptr = NULL;
         r.known = true;
     }
-    return frame_open(l, replicate_record_bytes(&r), last_stop_as_of(l->peers->worker, r.key)) &&
+    return frame_open(l, replicate_record_bytes(&r), last_stop_as_of(w, r.key)) &&
            replicate_frame_put(l->offering, &r, with_value ? record->pinned : NULL);
 }
 
@@ -200,7 +203,7 @@ value_on_read(struct worker *w, const struct flash_fetch_note *note, const struc
     struct link *l = peers_at(p, view_find(w->view, note->node));
     if (how == FLASH_READ_DONE && l && note->ring_number == w->view->ring_number) {
         value_send(l, r);
-        handoff_flush(l);
+        frame_send(l);
         return;
     }
     p->offers->failed = true;
@@ -293,7 +296,7 @@ verdicts_obey(struct request *offer, const char *verdict)
             store_show(ctx, store_hash(r.key), STORE_ANY, value_send, offer->link);
         }
     }
-    handoff_flush(offer->link);
+    frame_send(offer->link);
 }
 
 bool
@@ -321,12 +324,6 @@ handoff_on_reply(struct link *l, const struct peer_frame *f, struct slice body)
 
 /* -- the walk ---------------------------------------------------------------------------------- */
 
-static bool
-node_takes_offers(const struct view_node *n)
-{
-    return peer_is_known_to(PEER_OFFER, &n->info);
-}
-
 static void
 walk_record(void *arg, const struct store_record *r)
 {
@@ -337,8 +334,7 @@ walk_record(void *arg, const struct store_record *r)
     uint16_t primary = view_primary(v, r->key, hash);
     struct link *l = peers_at(p, primary);
 
-    if (v->part == VIEW_PART_PRIORITY &&
-        write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_ONE) {
+    if (v->part == VIEW_PART_PRIORITY && worker_level_of(w, r->key) == WRITE_LEVEL_ONE) {
         return;
     }
     if (!r->tombstone && last_stop_outdates(w, r->key, hash)) {
@@ -361,7 +357,8 @@ walk_record(void *arg, const struct store_record *r)
                 (v->node[v->self].info.phase != PHASE_DRAINING || v->keeps_keys) &&
                 view_holds(v, r->key, hash))) {
         return; /* no owner serves the key: this node will, or offers it to the one that does */
-    } else if (v->node[primary].state == MEMBER_ALIVE && !node_takes_offers(&v->node[primary])) {
+    } else if (v->node[primary].state == MEMBER_ALIVE &&
+               !member_can(&v->node[primary].info, CAN_OFFERS)) {
         /* it may have been deleted there */
         store_drop_unverified(w->ctx, r->key, hash, r->version);
     } else if (l && frame_add(l, r, false)) {
@@ -383,7 +380,7 @@ walk_begin(struct peers *p)
     o->cursor = 0;
     o->failed = false;
     for (unsigned i = 0; o->stage == HANDOFF_MAIN && i < p->at_count; i++) {
-        if (p->at[i] && v->node[i].serving && node_takes_offers(&v->node[i])) {
+        if (p->at[i] && v->node[i].serving && member_can(&v->node[i].info, CAN_OFFERS)) {
             o->failed |= !frame_open(p->at[i], 0, missed_writes_as_of(p->worker));
         }
     }
@@ -414,40 +411,13 @@ strays_offer(struct peers *p)
 }
 
 static void
-frames_flush(struct peers *p)
-{
-    for (struct link *l = p->first; l; l = l->next) {
-        handoff_flush(l);
-    }
-    peers_finish(p);
-}
-
-static void
-walk_on(struct peers *p)
-{
-    struct worker *w = p->worker;
-    struct handoff *o = p->offers;
-    bool end = store_unverified(w->node->store) == 0;
-
-    o->bytes = 0;
-    bool has_strays = o->stage != HANDOFF_EARLY && strays_offer(p);
-
-    end = end && !has_strays;
-    for (unsigned i = 0; !end && !has_strays && i < STEP_BUCKETS && o->bytes < STEP_BYTES; i++) {
-        end = store_scan_kinds(w->ctx, &o->cursor, 1, STORE_UNVERIFIED, walk_record, p);
-    }
-    frames_flush(p);
-    o->state = end ? HANDOFF_ENDING : HANDOFF_WALKING;
-}
-
-static void
 audit_record(void *arg, const struct store_record *r)
 {
     struct peers *p = arg;
     const struct view *v = p->worker->view;
     struct store_record bare = { .key = r->key, .value = SLICE(""), .version = r->version };
 
-    if (r->tombstone || write_level_of_key(p->worker->node->settings, r->key) == WRITE_LEVEL_ONE) {
+    if (r->tombstone || worker_level_of(p->worker, r->key) == WRITE_LEVEL_ONE) {
         return;
     }
     uint16_t primary = view_primary(v, r->key, store_hash(r->key));
@@ -459,22 +429,31 @@ audit_record(void *arg, const struct store_record *r)
     }
 }
 
+/* Offers the next records of the walk, or asks about them in an audit. */
 static void
-audit_on(struct peers *p)
+walk_on(struct peers *p)
 {
     struct handoff *o = p->offers;
-    bool end = false;
+    bool audits = o->stage == HANDOFF_AUDIT;
+    bool end = !audits && store_unverified(p->worker->node->store) == 0;
 
-    frames_flush(p);
-    o->audits = true;
-    o->bytes = 0;
-    for (unsigned i = 0; !end && i < STEP_BUCKETS && o->bytes < STEP_BYTES; i++) {
-        end = store_scan_kinds(p->worker->ctx, &o->cursor, 1, STORE_VERIFIED | STORE_NO_VALUES,
-                               audit_record, p);
+    if (audits) { /* the flag of a frame holds for all its records */
+        handoff_flush(p);
+        peers_finish(p);
     }
-    frames_flush(p);
+    o->audits = audits;
+    o->bytes = 0;
+    bool has_strays = o->stage != HANDOFF_EARLY && !audits && strays_offer(p);
+
+    for (unsigned i = 0; !end && !has_strays && i < STEP_BUCKETS && o->bytes < STEP_BYTES; i++) {
+        end = store_scan_kinds(p->worker->ctx, &o->cursor, 1,
+                               audits ? STORE_VERIFIED | STORE_NO_VALUES : STORE_UNVERIFIED,
+                               audits ? audit_record : walk_record, p);
+    }
+    handoff_flush(p);
+    peers_finish(p);
     o->audits = false;
-    o->state = end ? HANDOFF_ENDING : HANDOFF_WALKING;
+    o->state = end && !has_strays ? HANDOFF_ENDING : HANDOFF_WALKING;
 }
 
 /* Returns the stage after a walk in which every offer has got its verdict. A comparison has offered
@@ -519,7 +498,7 @@ walk_step(struct peers *p, usec_t now)
         if (o->state == HANDOFF_IDLE) {
             walk_begin(p);
         }
-        (o->stage == HANDOFF_AUDIT ? audit_on : walk_on)(p);
+        walk_on(p);
         o->next = now + (o->flight == 0 ? USEC_PER_MSEC : 0);
     }
 }
@@ -552,7 +531,7 @@ walk_run(struct peers *p, usec_t now)
     if (now >= o->next) {
         walk_step(p, now);
     }
-    p->due = o->flight == 0 && o->next < p->due ? o->next : p->due;
+    peers_wake_by(p, o->flight == 0 ? o->next : INT64_MAX);
 }
 
 bool

@@ -59,7 +59,8 @@ bool handoff_step(struct peers *p, usec_t now);
 /* Offers one record outside the walk. Without with_value, the value follows if the primary asks for
  * it. Call handoff_flush() after the last one. */
 void handoff_offer(struct link *l, const struct store_record *record, bool with_value);
-void handoff_flush(struct link *l);
+/* Sends the offers that have been collected. NULL is allowed. */
+void handoff_flush(struct peers *p);
 /* Handles VERDICTS. Returns false if the frame is malformed. */
 bool handoff_on_reply(struct link *l, const struct peer_frame *f, struct slice body);
 /* Frees an offer that is off its link without a verdict. */

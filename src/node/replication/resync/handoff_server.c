@@ -59,7 +59,7 @@ doubts_to_ignore(const struct offer *o, const struct record *r, uint64_t hash)
 {
     /* A doubt never removes a quorum key. But if this node has had all its acknowledged writes, and
      * lacks it, then the key itself was removed. It has had no write of another cluster. */
-    if (write_level_of_key(o->w->node->settings, r->key) == WRITE_LEVEL_QUORUM &&
+    if (worker_level_of(o->w, r->key) == WRITE_LEVEL_QUORUM &&
         ((o->frame->flags & PEER_FOREIGN) != 0 ||
          (!quorum_has_all_writes(o->w, r->key, hash) &&
           !quorum_had_write(o->w, r->key, hash, r->version)))) {
@@ -93,8 +93,7 @@ record_decide(const struct offer *o, struct store_record *r, uint64_t hash)
 
     if (o->head.from != w->view->stand_in.absent) {
         stand_in_note_write(w, r->key, hash);
-    } else if (ret == STORE_PURGED &&
-               write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_QUORUM &&
+    } else if (ret == STORE_PURGED && worker_level_of(w, r->key) != WRITE_LEVEL_QUORUM &&
                stand_in_saw_no_write(w, o->head.from, o->frame->origin, r->key, hash)) {
         r->ignores = STORE_DOUBTS_ALL;
         ret = store_decide_handoff(w->ctx, r);
@@ -126,7 +125,7 @@ record_leave(const struct offer *o, const struct record *r, struct store_record 
 
     if ((o->frame->flags & (PEER_STAYS | PEER_PRESENT)) != PEER_STAYS ||
         v->node[o->sender].serving || ring_owner(v->next, r->key, hash) != o->sender ||
-        write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE ||
+        worker_level_of(w, r->key) != WRITE_LEVEL_ONE ||
         !record_decline(w, ARRIVAL_SPARE_OFFER, here)) {
         return false;
     }
@@ -143,7 +142,7 @@ record_is_declined(const struct offer *o, const struct record *r, struct store_r
 {
     struct worker *w = o->w;
     node_id absent = w->view->stand_in.absent;
-    bool is_kept = write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE;
+    bool is_kept = worker_level_of(w, r->key) != WRITE_LEVEL_ONE;
 
     /* A stand-in has had every acknowledged write of the keys that it owns. */
     if (!(o->frame->flags & PEER_PRESENT) || !w->view->node[o->sender].serving ||
@@ -170,7 +169,7 @@ record_take(const struct offer *o, uint16_t number, struct store_record *r, uint
     bool is_repeated = !view_lacks(w->view, o->sender, r->key, hash, true);
     bool may_be_lost = store_is_full(w->node->store) && r->value.ptr != NULL && !r->tombstone &&
                        !store_pool_is_reserved(w->node->store, r->key) &&
-                       write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_ONE;
+                       worker_level_of(w, r->key) == WRITE_LEVEL_ONE;
 
     metric_add(&w->metrics, M_OFFERS_TAKEN, 1);
     arrival_set_policy(is_repeated && !may_be_lost ? ARRIVAL_REPEATED_OFFER : ARRIVAL_OFFER,
@@ -185,12 +184,9 @@ static bool
 touch_take(struct worker *w, const struct store_record *r)
 {
     struct store_record touch = record_convert_to_touch(r);
-    struct store_hit hit;
 
     touch.is_new = r->is_new;
-    if (store_get(w->ctx, r->key, store_hash(r->key), STORE_PEEK | STORE_NO_VALUE, &hit) !=
-            STORE_HIT ||
-        !store_merge_touch(w->ctx, &touch)) {
+    if (!worker_has_value(w, r->key, store_hash(r->key)) || !store_merge_touch(w->ctx, &touch)) {
         return false;
     }
     if (w->node->wal) {
@@ -205,7 +201,6 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
     struct worker *w = o->w;
     struct store_record here = record_convert_to_store(w->node->store, r, o->shift);
     uint64_t hash = store_hash(r->key);
-    struct store_hit hit;
 
     if (view_primary(w->view, r->key, hash) != w->view->self) {
         return PEER_OFFER_KEEP;
@@ -215,8 +210,7 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
                                                                   : PEER_OFFER_KEEP;
     }
     handoff_revive(w, r->key, hash);
-    if ((o->frame->flags & PEER_YIELDS) &&
-        store_get(w->ctx, r->key, hash, STORE_PEEK | STORE_NO_VALUE, &hit) == STORE_HIT) {
+    if ((o->frame->flags & PEER_YIELDS) && worker_has_value(w, r->key, hash)) {
         return verdict_on_held(o, r->key, hash);
     }
     if (r->version > store_version_limit(w->ctx)) {

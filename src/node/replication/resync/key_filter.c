@@ -27,12 +27,6 @@ key_filter_new(uint64_t store_bytes)
     return f;
 }
 
-void
-key_filter_free(struct key_filter *f)
-{
-    free(f);
-}
-
 /* The low half of the hash: a node of a large cluster has few values in the top bits. */
 static size_t
 key_word(const struct key_filter *f, uint64_t hash)

@@ -16,9 +16,8 @@
 struct key_filter;
 
 /* Takes 0.4 % of the store's memory, which stays untouched until keys are added. Returns NULL if
- * out of memory. Free with key_filter_free(). */
+ * out of memory. Free it with free(). */
 struct key_filter *key_filter_new(uint64_t store_bytes);
-void key_filter_free(struct key_filter *f);
 
 /* Adds a key by its hash. Keys from before `since` may be forgotten. Times are steady times. */
 void key_filter_add(struct key_filter *f, uint64_t hash, usec_t since, usec_t now);

@@ -12,9 +12,7 @@ last_stop_as_of(const struct worker *w, struct slice key)
     uint64_t had = store_version_of_time(w->node->had_all_until);
     bool is_whole = w->view->complete_ring != 0; /* no file is damaged */
 
-    return had > as_of && is_whole && write_level_of_key(w->node->settings, key) == WRITE_LEVEL_ALL
-               ? had
-               : as_of;
+    return had > as_of && is_whole && worker_level_of(w, key) == WRITE_LEVEL_ALL ? had : as_of;
 }
 
 bool
@@ -27,7 +25,7 @@ last_stop_outdates(const struct worker *w, struct slice key, uint64_t hash)
     if (!v->has_handed_over && !v->lacks_later_writes) {
         return false;
     }
-    enum write_level level = write_level_of_key(w->node->settings, key);
+    enum write_level level = worker_level_of(w, key);
 
     if (level == WRITE_LEVEL_ONE) {
         return false;

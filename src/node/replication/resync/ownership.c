@@ -80,19 +80,6 @@ recent_from(const struct store *store, const struct view *v, const struct store_
     return store_version_of_time(store_time_of(store_settled_version(ctx)) - MISSED_WRITES_NOTICE);
 }
 
-/* True if no worker uses an older ring. */
-static bool
-ring_is_adopted(const struct node *n, const struct view *v)
-{
-    for (unsigned i = 0; i < n->worker_count; i++) {
-        if (atomic_load_explicit(&n->workers[i]->view_seen, memory_order_acquire) <
-            v->held_number) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static void
 sweep_record(void *arg, const struct store_record *r)
 {
@@ -201,7 +188,7 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
     copy_keep_follow_pools(n, v);
     s.marks =
         view_has_past(v) && atomic_load_explicit(&n->swept, memory_order_relaxed) < v->held_number;
-    if ((s.marks && !ring_is_adopted(n, v)) ||
+    if ((s.marks && workers_oldest_view(n) < v->held_number) ||
         store_step_lone_life(ctx, !view_has_past(v), budget)) {
         return true; /* the workers have been woken */
     }

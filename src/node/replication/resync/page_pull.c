@@ -24,8 +24,8 @@ page_pull_is_due(struct link *l, const struct page_pull *p, usec_t now)
           flash_admit_asks_for_room(w, FLASH_ADMIT_PIECE)))) {
         next = now + COMPRESS_LOOK;
     }
-    if (p->id == 0 && next > now && next < l->peers->due) {
-        l->peers->due = next;
+    if (p->id == 0 && next > now) {
+        peers_wake_by(l->peers, next);
     }
     return l->state == LINK_UP && p->id == 0 && now >= next;
 }

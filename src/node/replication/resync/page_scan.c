@@ -94,8 +94,7 @@ page_scan_wants(const struct worker *w, const struct page_query *q, const struct
     const struct view *v = w->view;
     bool is_own = view_primary(v, r->key, hash) == v->self;
 
-    if ((q->flags & PEER_PRIORITY) &&
-        write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_ONE) {
+    if ((q->flags & PEER_PRIORITY) && worker_level_of(w, r->key) == WRITE_LEVEL_ONE) {
         return false;
     }
     if (q->flags & PEER_REPAIR) {
@@ -109,7 +108,7 @@ page_scan_wants(const struct worker *w, const struct page_query *q, const struct
         return is_own && !r->tombstone && copy_role_leads(v, q->target, r->key, hash) &&
                (!v->will_return || copy_role_is_hot(w->node, r, hash) ||
                 store_pool_is_reserved(w->node->store, r->key) ||
-                write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE);
+                worker_level_of(w, r->key) != WRITE_LEVEL_ONE);
     }
     return is_own && taker_needs(v, q->target, r->key, hash, (q->flags & PEER_ALL) != 0);
 }
@@ -120,8 +119,7 @@ page_scan_omits_value(const struct worker *w, const struct page_query *q,
 {
     return !q->is_by_hash && r->value.len >= (q->flags & PEER_REPAIR ? 1 : KNOWN_MIN) &&
            (r->version <= q->resync.since ||
-            ((q->flags & PEER_REST) &&
-             write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE));
+            ((q->flags & PEER_REST) && worker_level_of(w, r->key) != WRITE_LEVEL_ONE));
 }
 
 static bool

@@ -81,7 +81,7 @@ page_heat(const struct page *p, const struct store_record *r)
     uint64_t hash = store_hash(r->key);
 
     if ((p->query.flags & PEER_REPAIR) || copy_role_leads(w->view, p->query.target, r->key, hash) ||
-        write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE) {
+        worker_level_of(w, r->key) != WRITE_LEVEL_ONE) {
         return r->frequency;
     }
     if (copy_role_is_hot(w->node, r, hash)) {
@@ -100,7 +100,7 @@ page_marks_new(const struct page *p, const struct store_record *r)
     const struct view_node *to = &w->view->node[p->query.target];
 
     return r->is_new && member_can(&to->info, CAN_AGES) &&
-           (write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE ||
+           (worker_level_of(w, r->key) != WRITE_LEVEL_ONE ||
             ((w->view->is_reshaping || (!to->serving && p->query.resync.since != 0)) &&
              copy_role_leads(w->view, p->query.target, r->key, store_hash(r->key))));
 }
@@ -163,17 +163,8 @@ resync_is_told(const struct worker *w, const struct peer_resync *resync, uint16_
 {
     const struct view *v = w->view;
 
-    if (target == VIEW_NO_NODE || v->next_ring_id != resync->goal || v->waits ||
-        (v->node[target].state != MEMBER_ALIVE && v->node[target].state != MEMBER_SUSPECT)) {
-        return false;
-    }
-    for (unsigned i = 0; i < w->node->worker_count; i++) {
-        if (atomic_load_explicit(&w->node->workers[i]->view_seen, memory_order_acquire) <
-            v->number) {
-            return false;
-        }
-    }
-    return true;
+    return target != VIEW_NO_NODE && v->next_ring_id == resync->goal && !v->waits &&
+           v->node[target].state < MEMBER_DEAD && workers_oldest_view(w->node) >= v->number;
 }
 
 /* Adds the records of the hashes until the page is full. Returns the number of hashes consumed. */

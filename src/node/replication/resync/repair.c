@@ -49,20 +49,13 @@ lag_from(const struct worker *w)
     return split < left ? split : left;
 }
 
-static bool
-node_takes_offers(const struct view *v, uint16_t at)
-{
-    return peer_is_known_to(PEER_OFFER, &v->node[at].info);
-}
-
 uint64_t
 repair_until(const struct link *l)
 {
     const struct worker *w = l->peers->worker;
-    uint16_t at = view_find(w->view, l->node);
-    uint64_t missed = missed_writes_until(w, at), lag = lag_until(w);
+    uint64_t missed = missed_writes_until(w, view_find(w->view, l->node)), lag = lag_until(w);
 
-    return !node_takes_offers(w->view, at) ? 0 : missed > lag ? missed : lag;
+    return !peers_node_can(l, CAN_OFFERS) ? 0 : missed > lag ? missed : lag;
 }
 
 bool
@@ -92,7 +85,7 @@ repair_is_of_owned_keys(const struct link *l)
 bool
 repair_spares(const struct worker *w, struct slice key, uint64_t hash, uint64_t until)
 {
-    return write_level_of_key(w->node->settings, key) == WRITE_LEVEL_QUORUM &&
+    return worker_level_of(w, key) == WRITE_LEVEL_QUORUM &&
            quorum_was_complete(w, key, hash, until, VIEW_SURE_MARGIN + SAME_MOMENT);
 }
 
@@ -121,8 +114,7 @@ newer_offer(void *arg, const struct store_record *r)
     bool is_outdated = !r->tombstone && last_stop_outdates(w, r->key, store_hash(r->key));
 
     if (r->version > theirs->version + 1 &&
-        (is_outdated ||
-         (is_large && write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_QUORUM))) {
+        (is_outdated || (is_large && worker_level_of(w, r->key) != WRITE_LEVEL_QUORUM))) {
         tombstone_offer(theirs);
     } else if (is_outdated) {
         return;
@@ -153,7 +145,7 @@ static bool
 owner_has_judged(const struct worker *w, struct slice key, uint64_t hash)
 {
     const struct view *v = w->view;
-    enum write_level level = write_level_of_key(w->node->settings, key);
+    enum write_level level = worker_level_of(w, key);
     uint16_t primary = view_primary(v, key, hash), owner[CLUSTER_OWNERS_MAX];
     unsigned count = ring_owners(v->ring, key, hash, owner);
 
@@ -226,7 +218,7 @@ doubts_select(const struct worker *w, const struct record *r, uint64_t hash,
 
     probe->as_of = UINT64_MAX;
     probe->ignores = STORE_DOUBTS_LEARNED;
-    if (write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_QUORUM) {
+    if (worker_level_of(w, r->key) == WRITE_LEVEL_QUORUM) {
         /* If this node has had the value, and lacks the key, then the key itself was removed. */
         if (value_may_lag(w, r, hash) && quorum_had_write(w, r->key, hash, r->version)) {
             probe->as_of = lag_from(w);
@@ -265,7 +257,7 @@ repair_refute(struct worker *w, const struct store_record *r)
     struct listed theirs = { .primary = peers_at(w->peers, primary), .key = r->key,
                              .version = r->version };
 
-    if (primary == VIEW_NO_NODE || !node_takes_offers(w->view, primary)) {
+    if (primary == VIEW_NO_NODE || !member_can(&w->view->node[primary].info, CAN_OFFERS)) {
         return false;
     }
     /* The stored tombstone repeats a lost offer. A full store may evict it before the next walk. */
@@ -275,14 +267,6 @@ repair_refute(struct worker *w, const struct store_record *r)
     }
     metric_add(&w->metrics, M_OUTDATED_DELETIONS, 1);
     return true;
-}
-
-void
-repair_flush(struct worker *w)
-{
-    for (struct link *to = w->peers ? w->peers->first : NULL; to; to = to->next) {
-        handoff_flush(to);
-    }
 }
 
 /* listed_ms: the time of day of the list. */
@@ -296,7 +280,7 @@ repair_record(const struct link *l, const struct record *r, int64_t listed_ms)
                              .version = r->version, .touches = r->touches };
     struct store_record probe = { .key = r->key, .version = r->version, .touches = r->touches };
 
-    if (r->tombstone || !theirs.primary || !node_takes_offers(w->view, primary)) {
+    if (r->tombstone || !theirs.primary || !member_can(&w->view->node[primary].info, CAN_OFFERS)) {
         return;
     }
     store_show(w->ctx, hash, STORE_ANY, newer_offer, &theirs);
@@ -326,6 +310,6 @@ repair_on_records(struct link *l, const struct peer_frame *f, struct slice body)
     for (; count < f->count && record_codec_read(&body, &r) == PEER_OK; count++) {
         repair_record(l, &r, page.now_ms);
     }
-    repair_flush(l->peers->worker);
+    handoff_flush(l->peers);
     return count == f->count && body.len == 0;
 }

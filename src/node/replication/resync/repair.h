@@ -44,9 +44,7 @@ bool repair_spares(const struct worker *w, struct slice key, uint64_t hash, uint
 bool repair_declines(const struct worker *w, const struct record *r);
 /* True if a page or a relay has a value, and this node has removed a newer one. The primary never
  * had that write, so this node offers it a tombstone. A primary of 0.1.0 takes no offers. Call
- * repair_flush() at the end of the frame. */
+ * handoff_flush() at the end of the frame. */
 bool repair_refute(struct worker *w, const struct store_record *r);
-/* Sends the offers that have been collected. */
-void repair_flush(struct worker *w);
 /* Sends the offers for one frame of that list. Returns false if it is malformed. */
 bool repair_on_records(struct link *l, const struct peer_frame *f, struct slice body);

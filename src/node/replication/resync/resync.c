@@ -3,7 +3,6 @@
 #include "node/flash/flash.h"
 #include "node/peer/peers.h"
 #include "node/replication/copies/copy_keep.h"
-#include "node/replication/invalidation.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/replicate.h"
 #include "node/replication/resync/handoff.h"
@@ -146,7 +145,7 @@ resync_link(struct link *l, uint64_t round, usec_t now)
     if (l->resync->round != round) {
         round_begin(l, round);
         l->resync->repair_until = repair_until(l);
-        l->resync->pushes = l->resync->repair_until != 0 && invalidation_is_welcome(l);
+        l->resync->pushes = l->resync->repair_until != 0 && peers_node_can(l, CAN_REMOVALS);
     }
     assert(!l->resync->pushes || l->resync->repair_until != 0);
     if (l->resync->done) {
@@ -177,7 +176,7 @@ others_have_pulled(struct peers *p, usec_t now)
 
     for (unsigned i = 1; round != 0 && i < n->worker_count; i++) {
         if (atomic_load_explicit(&n->workers[i]->copied, memory_order_acquire) != round) {
-            p->due = now + PAGE_PULL_RETRY < p->due ? now + PAGE_PULL_RETRY : p->due;
+            peers_wake_by(p, now + PAGE_PULL_RETRY);
             return false;
         }
     }
@@ -208,9 +207,7 @@ round_may_begin(struct peers *p, usec_t now)
     if (!is_needed || atomic_load_explicit(offered, memory_order_acquire) == w->view->copies) {
         return true;
     }
-    if (w->index != 0 && now + PAGE_PULL_RETRY < p->due) {
-        p->due = now + PAGE_PULL_RETRY;
-    }
+    peers_wake_by(p, w->index != 0 ? now + PAGE_PULL_RETRY : INT64_MAX);
     return false;
 }
 
@@ -266,31 +263,6 @@ resync_went_on(struct link *l, usec_t now)
         r->lanes = page_lanes_new(&r->pull);
     }
     resync_run(l->peers, now);
-}
-
-static bool
-lanes_on_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
-{
-    if (!page_lanes_on_frame(l, l->resync->lanes, f, body)) {
-        return false;
-    }
-    if (!page_lanes_await(l->resync->lanes, f->id)) {
-        resync_run(l->peers, now);
-    }
-    return true;
-}
-
-bool
-resync_on_chunk(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
-{
-    if (page_lanes_await(l->resync->lanes, f->id)) {
-        return lanes_on_frame(l, f, body, now);
-    }
-    if (!page_pull_on_frame(l, &l->resync->pull, f, body)) {
-        return false;
-    }
-    resync_went_on(l, now);
-    return true;
 }
 
 /* Requests the current page again after a pause. */
@@ -361,7 +333,12 @@ resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, us
     struct page_pull *p = &l->resync->pull;
 
     if (page_lanes_await(l->resync->lanes, f->id)) {
-        return lanes_on_frame(l, f, body, now);
+        bool is_good = page_lanes_on_frame(l, l->resync->lanes, f, body);
+
+        if (is_good && !page_lanes_await(l->resync->lanes, f->id)) {
+            resync_run(l->peers, now);
+        }
+        return is_good;
     }
     if (!page_pull_awaits(p, f->id)) {
         return true; /* of a round that is over */
@@ -370,17 +347,17 @@ resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, us
         resync_postpone(l, now);
         return true;
     }
-    if (l->resync->pushes) {
+    if (f->type == PEER_RECORDS && l->resync->pushes) {
         repair_on_pushed(l, now);
         return true;
     }
-    if (l->resync->repair_until != 0) {
+    if (f->type == PEER_RECORDS && l->resync->repair_until != 0) {
         return repair_on_page(l, f, body, now);
     }
     if (!page_pull_on_frame(l, p, f, body)) {
         return false;
     }
-    if (p->is_page && p->is_last && !l->resync->has_removals) {
+    if (f->type == PEER_RECORDS && p->is_page && p->is_last && !l->resync->has_removals) {
         removal_sync_assume_floors(w);
     }
     resync_went_on(l, now);

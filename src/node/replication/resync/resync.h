@@ -36,9 +36,7 @@ bool resync_awaits(const struct link *l, uint64_t id);
 
 /* Sends the requests that are due. Sets worker->copied once resync and handoff are complete. */
 void resync_run(struct peers *p, usec_t now);
-/* Handles RECORDS (all or part of a page) or LATER (retry). Returns false if malformed. */
+/* Handles RECORDS (all or part of a page), a PART or LATER (retry). Returns false if malformed. */
 bool resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, usec_t now);
 /* Handles REMOVALS or FLOORS. Returns false if malformed. */
 bool resync_on_removals(struct link *l, const struct peer_frame *f, struct slice body, usec_t now);
-/* Handles a PART of a long value. Returns false if malformed. */
-bool resync_on_chunk(struct link *l, const struct peer_frame *f, struct slice body, usec_t now);

@@ -16,7 +16,7 @@ begin(void)
 static void
 end(void)
 {
-    request_dedup_free(r);
+    free(r);
 }
 
 TestSuite(request_dedup, .init = begin, .fini = end);
@@ -150,7 +150,7 @@ Test(request_dedup, large_node_keeps_more)
 {
     unsigned lost = 0;
 
-    request_dedup_free(r);
+    free(r);
     cr_assert(ne(ptr, (r = request_dedup_new(UINT64_C(16) << 30)), NULL));
     for (unsigned i = 0; i < 300000; i++) {
         learn(request_dedup_id(1, i, 0), i + 1, SLICE("1"));

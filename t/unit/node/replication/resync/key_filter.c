@@ -21,7 +21,7 @@ begin(void)
 static void
 end(void)
 {
-    key_filter_free(filter);
+    free(filter);
 }
 
 TestSuite(key_filter, .init = begin, .fini = end);
