@@ -1,6 +1,5 @@
 #include "membership/replay_window.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -50,77 +49,34 @@ run_take(struct window_run *r, uint64_t number)
 
 /* -- senders ----------------------------------------------------------------------------------- */
 
-/* Returns the sender's index or insertion point. */
-static size_t
-sender_entry(const struct replay_window *r, node_id id)
-{
-    size_t low = 0, high = r->count;
-
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (r->sender[middle].id < id) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
-}
-
 static void
-sender_forget(struct replay_window *r, size_t at)
+sender_forget(struct replay_window *r, struct replay_window_sender *s)
 {
     for (unsigned i = 0; i < RUNS; i++) {
-        free(r->sender[at].run[i]);
+        free(s->run[i]);
     }
-    r->count--;
-    memmove(&r->sender[at], &r->sender[at + 1], (r->count - at) * sizeof *r->sender);
+    array_remove(&r->senders, s, sizeof *s);
 }
 
-static void
-silent_forget(struct replay_window *r)
+static usec_t
+sender_heard(const struct replay_window_sender *s)
 {
-    size_t oldest = 0;
-
-    for (size_t i = 1; i < r->count; i++) {
-        const struct replay_window_sender *a = &r->sender[i], *b = &r->sender[oldest];
-
-        if ((a->heard[0] > a->heard[1] ? a->heard[0] : a->heard[1]) <
-            (b->heard[0] > b->heard[1] ? b->heard[0] : b->heard[1])) {
-            oldest = i;
-        }
-    }
-    sender_forget(r, oldest);
+    return s->heard[0] > s->heard[1] ? s->heard[0] : s->heard[1];
 }
 
 /* Finds or adds a sender. Returns NULL if out of memory. */
 static struct replay_window_sender *
 sender_get(struct replay_window *r, node_id id)
 {
-    size_t at = sender_entry(r, id);
+    struct replay_window_sender *all = r->senders.items, *silent = all;
 
-    if (at < r->count && r->sender[at].id == id) {
-        return &r->sender[at];
-    }
-    if (r->count == SENDERS_MAX) {
-        silent_forget(r);
-        at = sender_entry(r, id);
-    }
-    if (r->count == r->cap) {
-        size_t cap = r->cap ? 2 * r->cap : 16;
-        struct replay_window_sender *more = realloc(r->sender, cap * sizeof *more);
-
-        if (!more) {
-            return NULL;
+    if (r->senders.count == SENDERS_MAX && !array_find(&r->senders, id, sizeof *all)) {
+        for (struct replay_window_sender *s = all; s < all + SENDERS_MAX; s++) {
+            silent = sender_heard(s) < sender_heard(silent) ? s : silent;
         }
-        r->sender = more;
-        r->cap = cap;
+        sender_forget(r, silent);
     }
-    memmove(&r->sender[at + 1], &r->sender[at], (r->count - at) * sizeof *r->sender);
-    r->sender[at] = (struct replay_window_sender){ .id = id };
-    r->count++;
-    return &r->sender[at];
+    return array_get(&r->senders, id, sizeof *all);
 }
 
 /* Returns the slot for a new run: a free one, or the longer silent one. Never evicts the current
@@ -187,9 +143,9 @@ replay_window_set_run(struct replay_window *r, node_id from, uint64_t run)
 void
 replay_window_free(struct replay_window *r)
 {
-    while (r->count > 0) {
-        sender_forget(r, r->count - 1);
+    for (struct replay_window_sender *all = r->senders.items; r->senders.count > 0;) {
+        sender_forget(r, &all[r->senders.count - 1]);
     }
-    free(r->sender);
+    free(r->senders.items);
     *r = (struct replay_window){ 0 };
 }

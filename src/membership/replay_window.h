@@ -9,19 +9,14 @@
  * Check only authenticated packets, because each sender takes memory.
  */
 #pragma once
+#include "base/array.h"
 #include "types/cluster.h"
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
 
 #define REPLAY_WINDOW_SIZE 1024u /* sequence numbers */
 
-struct replay_window_sender;
-
 /* A zeroed struct is empty. */
 struct replay_window {
-    struct replay_window_sender *sender; /* sorted by id */
-    size_t                count, cap;
+    struct array senders; /* sorted by id */
 };
 
 enum replay_result {

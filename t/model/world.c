@@ -399,17 +399,18 @@ node_end(struct node *n)
     membership_rings_fini(&c->saved->rings);
     membership_rings_fini(&c->packet->rings);
     buf_free(&c->out.bytes);
-    struct membership_list *lists[] = { &c->others->absent,
-                                        &c->out.send,
-                                        &c->out.sync,
-                                        &c->out.tcp,
-                                        &c->out.note, &c->out.changed,
-                                        &c->packet->message,
-                                        &c->packet->info,
-                                        &c->majority->heard,
-                                        &c->barrier->confirmed,
-                                        &c->barrier->neighbours,
-                                        &c->superseded->deaths };
+    struct array *lists[] = { &c->others->absent,
+                              &c->out.send,
+                              &c->out.sync,
+                              &c->out.tcp,
+                              &c->out.note,
+                              &c->out.changed,
+                              &c->packet->message,
+                              &c->packet->info,
+                              &c->majority->heard,
+                              &c->barrier->confirmed,
+                              &c->barrier->neighbours,
+                              &c->superseded->deaths };
 
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         free(lists[i]->items);
@@ -417,14 +418,13 @@ node_end(struct node *n)
     *c = (struct membership){ 0 };
 }
 
-static struct membership_list
-ids_copy(struct membership *c, const struct membership_list *was)
+static struct array
+ids_copy(const struct array *was)
 {
-    struct membership_list ret = { 0 };
+    struct array ret = { 0 };
 
     for (size_t i = 0; i < was->count; i++) {
-        *(node_id *)membership_list_add(c, &ret, sizeof(node_id)) =
-            ((const node_id *)was->items)[i];
+        assert(array_append(&ret, (const node_id *)was->items + i, sizeof(node_id)));
     }
     return ret;
 }
@@ -445,10 +445,10 @@ node_copy(const struct node *was)
     c->swim = &n->swim;
     c->out.bytes = (struct buf){ 0 };
     c->others->absent = c->out.send = c->out.sync = c->out.tcp = c->out.note = c->out.changed =
-        c->packet->message = c->packet->info = (struct membership_list){ 0 };
-    c->barrier->confirmed = ids_copy(c, &was->whole.handle.barrier->confirmed);
-    c->barrier->neighbours = ids_copy(c, &was->whole.handle.barrier->neighbours);
-    c->majority->heard = ids_copy(c, &was->whole.handle.majority->heard);
+        c->packet->message = c->packet->info = (struct array){ 0 };
+    c->barrier->confirmed = ids_copy(&was->whole.handle.barrier->confirmed);
+    c->barrier->neighbours = ids_copy(&was->whole.handle.barrier->neighbours);
+    c->majority->heard = ids_copy(&was->whole.handle.majority->heard);
     *c->superseded = (struct membership_superseded){ .size = 0 }; /* only reports use it */
     c->consensus = &n->consensus;
     c->ops = ring_entries_copy(was->whole.handle.ops, NULL);

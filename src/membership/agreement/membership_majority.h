@@ -23,7 +23,7 @@ struct membership_majority {
     bool is_noted;   /* a minority, in the log and the metric */
     bool has_leases; /* see membership_majority_allows_leases() */
     usec_t poll_since, polled_at, poll_next;
-    struct membership_list heard; /* node_id: since the last suspicion */
+    struct array heard;           /* node_id: since the last suspicion */
     usec_t skips_until;           /* its views skip dead nodes, and it deposes none */
     uint64_t skipped;             /* digest of those nodes */
 };

@@ -125,7 +125,7 @@ depose_step(struct membership *c, usec_t now)
 /* -- removal of dead nodes --------------------------------------------------------------------- */
 
 /* Returns the list. The end of a draft empties it: such nodes may run on the voters' side. */
-static struct membership_list *
+static struct array *
 given_up_get(struct membership *c)
 {
     struct membership_failover *s = c->failover;
@@ -232,7 +232,7 @@ static void
 forget_step(struct membership *c, usec_t now)
 {
     usec_t after = SETTINGS_LIVE(c->settings->cluster.remove_dead_after);
-    struct membership_list gone = { 0 }; /* node_id: the set must not change while it is read */
+    struct array gone = { 0 }; /* node_id: the set must not change while it is read */
 
     if (after == 0 || c->life->stage != STOP_NONE || c->self.phase != PHASE_UP ||
         !membership_majority_decides(c, now) || membership_quorum_keeps_dead(c) ||

@@ -5,7 +5,7 @@
 #include "membership/shared/membership_outbox.h"
 
 struct membership_failover {
-    struct membership_list given_up; /* node_id: by an operator, but still in the ring */
+    struct array given_up;           /* node_id: by an operator, but still in the ring */
     uint64_t drafts_ended;           /* membership_ring.drafts_ended, for that list */
     usec_t resync_next, forget_next, forget_spread;
 };

@@ -31,20 +31,6 @@ membership_unreachable_tell(struct membership *c, node_id id, bool is_usable)
     }
 }
 
-/* Returns the reports of a peer, or NULL. */
-static struct report *
-report_find(struct membership *c, node_id from)
-{
-    struct report *r = c->unreachable->reports.items;
-
-    for (size_t i = 0; i < c->unreachable->reports.count; i++) {
-        if (r[i].from == from) {
-            return &r[i];
-        }
-    }
-    return NULL;
-}
-
 void
 membership_unreachable_received(struct membership *c, node_id from, const struct gossip_message *m,
                                 usec_t now)
@@ -56,10 +42,7 @@ membership_unreachable_received(struct membership *c, node_id from, const struct
         !membership_find_live(c, from, &sender)) {
         return;
     }
-    r = report_find(c, from);
-    if (!r && (r = membership_list_add(c, &c->unreachable->reports, sizeof *r)) != NULL) {
-        *r = (struct report){ .from = from };
-    }
+    r = membership_added(c, array_get(&c->unreachable->reports, from, sizeof *r));
     if (r) {
         r->until = now + membership_scale_up(c, REPORT_LASTS);
         r->unusable_until = m->refused ? r->until : r->unusable_until;
@@ -107,7 +90,7 @@ cause_tell(struct membership *c, bool all, usec_t now)
     (void)swim_state_at(c->swim, 0, &alive);
     for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         if (m.state < MEMBER_DEAD && member_can(m.info, CAN_RELAYS) &&
-            (all || !report_find(c, m.info->id))) {
+            (all || !array_find(&c->unreachable->reports, m.info->id, sizeof(struct report)))) {
             membership_send(c, &m.info->addr, &alive, 1);
         }
     }

@@ -16,7 +16,7 @@
 #include "membership/shared/membership_outbox.h"
 
 struct membership_unreachable {
-    struct membership_list reports; /* struct report */
+    struct array reports;           /* struct report */
     usec_t give_up_until;           /* end of UNREACHABLE_GIVES_UP */
     usec_t report_until;            /* the first reports of UNREACHABLE_OUT arrive by then */
     usec_t tell_at;                 /* when it next repeats why it is dead */

@@ -325,7 +325,7 @@ membership_barrier_step(struct membership *c, bool was_away, usec_t now,
 static void
 neighbours_ask(struct membership *c)
 {
-    struct membership_list *neighbours = &c->barrier->neighbours;
+    struct array *neighbours = &c->barrier->neighbours;
     node_id *id = neighbours->items;
     size_t count = neighbours->count;
     struct swim_member m;
@@ -348,7 +348,7 @@ neighbours_ask(struct membership *c)
 static bool
 neighbours_have_confirmed(struct membership *c)
 {
-    struct membership_list *neighbours = &c->barrier->neighbours;
+    struct array *neighbours = &c->barrier->neighbours;
     struct swim_member m;
 
     for (const node_id *id = neighbours->items; neighbours->count > 0; neighbours->count--) {

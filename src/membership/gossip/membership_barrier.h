@@ -35,7 +35,7 @@ struct membership_barrier {
     usec_t since, ask_at;
     unsigned tries;                               /* rounds of requests for this ring */
     uint64_t digest;                              /* of the ring to confirm */
-    struct membership_list neighbours, confirmed; /* node_id */
+    struct array neighbours, confirmed;           /* node_id */
     /* The pending request of other nodes. */
     struct gossip_message question;
     struct addr questioner;                   /* port 0: there is none */

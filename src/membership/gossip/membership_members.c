@@ -68,7 +68,7 @@ change_take(struct membership *c, const struct swim_change *ch, usec_t now)
     if (change_metric[ch->kind] != METRICS) {
         metric_add(c->metrics, change_metric[ch->kind], 1);
     }
-    (void)membership_list_append(c, &c->out.changed, &ch->id, sizeof ch->id);
+    (void)membership_added(c, array_append(&c->out.changed, &ch->id, sizeof ch->id));
     c->out.has_lost_member |= ch->kind == SWIM_SUSPECTED || ch->kind == SWIM_DIED;
     c->out.was_dead |= ch->kind == SWIM_SELF_REFUTED && ch->is_dead;
     if (known && c->crypto) {
@@ -102,7 +102,7 @@ membership_swim_step(struct membership *c, const struct swim_event *ev, usec_t n
         membership_call(c, &out.sync[i]);
     }
     for (size_t i = 0; i < out.tcp_count; i++) {
-        (void)membership_list_append(c, &c->out.tcp, &out.tcp[i], sizeof *out.tcp);
+        (void)membership_added(c, array_append(&c->out.tcp, &out.tcp[i], sizeof *out.tcp));
     }
     for (size_t i = 0; i < out.change_count; i++) {
         change_take(c, &out.change[i], now);

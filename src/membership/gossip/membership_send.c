@@ -74,7 +74,7 @@ packet_end(struct membership *c, const struct addr *addr, size_t len, uint64_t k
     struct membership_datagram d = { .addr = *addr };
 
     d.bytes.len = key != 0 ? gossip_crypto_seal(c->crypto, key, c->out.sequence, packet, len) : len;
-    if (d.bytes.len > 0 && membership_list_append(c, &c->out.send, &d, sizeof d)) {
+    if (d.bytes.len > 0 && membership_added(c, array_append(&c->out.send, &d, sizeof d))) {
         c->out.bytes.len += d.bytes.len;
         metric_add(c->metrics, M_GOSSIP_OUT, 1);
         metric_add(c->metrics, M_GOSSIP_OUT_BYTES, (int64_t)d.bytes.len);

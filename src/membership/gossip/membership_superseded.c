@@ -1,7 +1,5 @@
 #include "membership/gossip/membership_superseded.h"
 
-#include <string.h>
-
 #define SIZE_UNKNOWN UINT32_MAX
 #define SIZE_NEVER   (UINT32_MAX - 1) /* of a witness: more nodes do not make up for it */
 #define SIZE_LASTS   (600 * USEC_PER_SEC)
@@ -13,49 +11,21 @@ struct death {
     bool is_current; /* only within deaths_update() */
 };
 
-/* Returns the index of a member's death, or its insertion point. */
-static size_t
-death_place(const struct membership *c, node_id id)
-{
-    const struct death *death = c->superseded->deaths.items;
-    size_t low = 0, high = c->superseded->deaths.count;
-
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (death[middle].id < id) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
-}
-
 /* Returns the last known death of a member, or NULL. */
 static struct death *
 death_find(const struct membership *c, node_id id)
 {
-    struct death *death = c->superseded->deaths.items;
-    size_t at = death_place(c, id);
-
-    return at < c->superseded->deaths.count && death[at].id == id ? &death[at] : NULL;
+    return array_find(&c->superseded->deaths, id, sizeof(struct death));
 }
 
 /* Stores a death in place of the member's earlier one. If out of memory, the next view retries. */
 static void
 death_put(struct membership *c, struct death news)
 {
-    struct membership_list *deaths = &c->superseded->deaths;
-    struct death *death = death_find(c, news.id);
-    size_t at = death_place(c, news.id);
+    struct death *d = membership_added(c, array_get(&c->superseded->deaths, news.id, sizeof *d));
 
-    if (!death && membership_list_add(c, deaths, sizeof news)) {
-        death = (struct death *)deaths->items + at;
-        memmove(death + 1, death, (deaths->count - 1 - at) * sizeof news);
-    }
-    if (death) {
-        *death = news;
+    if (d) {
+        *d = news;
     }
 }
 

@@ -49,7 +49,7 @@ struct membership_source {
 struct membership_caller {
     struct membership_source source;
     const struct gossip_codec_header *header;
-    struct membership_list message, info; /* struct gossip_message; their struct member_info */
+    struct array message, info; /* struct gossip_message; their struct member_info */
     bool is_pending; /* it was sent only a digest, so the full state may follow */
     bool is_awaited; /* this node waits for the nodes of its saved ring */
 };

@@ -170,17 +170,12 @@ member_has_shut_down(const struct membership *c, const struct swim_member *m)
 static usec_t
 absent_since(struct membership *c, node_id id, usec_t now)
 {
-    struct absent *a = c->others->absent.items;
+    struct absent *a = membership_added(c, array_get(&c->others->absent, id, sizeof *a));
 
-    for (size_t i = 0; i < c->others->absent.count; i++) {
-        if (a[i].id == id) {
-            a[i].seen = true;
-            return a[i].since;
-        }
+    if (a) {
+        *a = (struct absent){ .id = id, .since = a->since != 0 ? a->since : now, .seen = true };
     }
-    (void)membership_list_append(c, &c->others->absent, &(struct absent){ id, now, true },
-                                 sizeof *a);
-    return now;
+    return a ? a->since : now;
 }
 
 void

@@ -5,7 +5,7 @@
 #include "membership/shared/membership_outbox.h"
 
 struct membership_others {
-    struct membership_list absent; /* the nodes of the ring that are unknown to gossip */
+    struct array absent; /* the nodes of the ring that are unknown to gossip */
 };
 
 /* True if another live node serves keys, so that this one can resync from it. */

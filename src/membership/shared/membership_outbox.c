@@ -5,7 +5,7 @@
 void
 membership_call(struct membership *c, const struct addr *addr)
 {
-    (void)membership_list_append(c, &c->out.sync, addr, sizeof *addr);
+    (void)membership_added(c, array_append(&c->out.sync, addr, sizeof *addr));
 }
 
 usec_t

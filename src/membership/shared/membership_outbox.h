@@ -41,51 +41,26 @@ membership_find_live(const struct membership *c, node_id id, struct swim_member 
     return swim_member_find(c->swim, id, ret) && ret->state < MEMBER_DEAD;
 }
 
-/* True if a list of node_id has id. */
+/* True if a set of node_id has id. */
 static inline bool
-membership_list_has(const struct membership_list *l, node_id id)
+membership_list_has(const struct array *l, node_id id)
 {
-    for (size_t i = 0; i < l->count; i++) {
-        if (((const node_id *)l->items)[i] == id) {
-            return true;
-        }
-    }
-    return false;
+    return array_find(l, id, sizeof id) != NULL;
 }
 
-/* Appends an uninitialized item. Returns NULL if out of memory. */
+/* Returns the result of array_append() or array_get(), and counts a lack of memory. */
 static inline void *
-membership_list_add(struct membership *c, struct membership_list *l, size_t size)
+membership_added(struct membership *c, void *item)
 {
-    if (l->count == l->cap) {
-        size_t cap = l->cap ? 2 * l->cap : 8;
-        void *items = realloc(l->items, cap * size);
-
-        if (!items) {
-            metric_add(c->metrics, M_MALLOC_FAILS, 1);
-            return NULL;
-        }
-        l->items = items;
-        l->cap = cap;
-    }
-    return (char *)l->items + size * l->count++;
+    metric_add(c->metrics, M_MALLOC_FAILS, item == NULL);
+    return item;
 }
 
-/* Appends a copy of the item. Returns false if out of memory. */
+/* Adds id to such a set. Returns false if out of memory. */
 static inline bool
-membership_list_append(struct membership *c, struct membership_list *l, const void *item,
-                       size_t size)
+membership_list_put(struct membership *c, struct array *l, node_id id)
 {
-    void *added = membership_list_add(c, l, size);
-
-    return added != NULL && memcpy(added, item, size);
-}
-
-/* Adds id to a list of node_id, unless it is there. Returns false if out of memory. */
-static inline bool
-membership_list_put(struct membership *c, struct membership_list *l, node_id id)
-{
-    return membership_list_has(l, id) || membership_list_append(c, l, &id, sizeof id);
+    return membership_added(c, array_get(l, id, sizeof id)) != NULL;
 }
 
 /* Scales a duration of the profile "lan" to this node's gossip_profile. */
@@ -145,11 +120,12 @@ membership_is_due(struct membership *c, usec_t at, usec_t now)
     return now >= at;
 }
 
-/* Reports an event: its kind, then designated fields. False if out of memory; only the report is
+/* Reports an event: its kind, then designated fields. NULL if out of memory; only the report is
  * lost then. */
 #define MEMBERSHIP_NOTE(c, ...)                                                                    \
-    membership_list_append(c, &(c)->out.note, &(struct membership_event){ .kind = __VA_ARGS__ },   \
-                           sizeof(struct membership_event))
+    membership_added(c, array_append(&(c)->out.note,                                               \
+                                     &(struct membership_event){ .kind = __VA_ARGS__ },            \
+                                     sizeof(struct membership_event)))
 
 /* True at most once in MEMBERSHIP_NOTE_EVERY. *next is the state of that limit. */
 static inline bool

@@ -15,29 +15,24 @@
  * news for a higher one returns it, or leaves it in the outbox.
  */
 #pragma once
+#include "base/array.h"
 #include "base/rng.h"
 #include "cluster/consensus.h"
 #include "membership/gossip_crypto.h"
 #include "membership/membership.h"
 
-/* A growable array of any element type. */
-struct membership_list {
-    void *items;
-    size_t count, cap;
-};
-
 /* What the parts ask of the driver, and of the end of the call. Any part may write it. */
 struct membership_outbox {
     /* Emptied at the start of each call. */
     struct buf bytes;            /* the datagrams, concatenated */
-    struct membership_list send; /* struct membership_datagram */
-    struct membership_list sync; /* struct addr */
-    struct membership_list tcp;  /* struct swim_tcp */
-    struct membership_list note; /* struct membership_event */
+    struct array send;           /* struct membership_datagram */
+    struct array sync;           /* struct addr */
+    struct array tcp;            /* struct swim_tcp */
+    struct array note;           /* struct membership_event */
     struct buf votes;            /* to save */
     usec_t wake_at;              /* of all timers except swim's */
     /* Kept until a step has acted on it. */
-    struct membership_list changed; /* node_id: members that SWIM has news of */
+    struct array changed;           /* node_id: members that SWIM has news of */
     bool has_lost_member;           /* one of them is suspected or dead */
     bool was_dead;                  /* this node has refuted its death */
     bool view_stale;                /* a new view is needed, */

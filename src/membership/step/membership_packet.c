@@ -146,8 +146,8 @@ packet_read(struct membership *c, struct gossip_codec_reader *r, size_t max)
     c->packet->message.count = c->packet->info.count = 0;
     while ((result = gossip_codec_next(r, &m)) == GOSSIP_CODEC_OK) {
         if (c->packet->message.count < max &&
-            membership_list_append(c, &c->packet->message, &m, sizeof m) && m.info &&
-            !membership_list_append(c, &c->packet->info, m.info, sizeof *m.info)) {
+            membership_added(c, array_append(&c->packet->message, &m, sizeof m)) && m.info &&
+            !membership_added(c, array_append(&c->packet->info, m.info, sizeof *m.info))) {
             c->packet->message.count--;
         }
     }

@@ -7,8 +7,8 @@
 
 struct membership_packet {
     /* Contents of the current packet. */
-    struct membership_list message; /* struct gossip_message */
-    struct membership_list info;    /* struct member_info */
+    struct array message; /* struct gossip_message */
+    struct array info;    /* struct member_info */
     struct membership_rings rings;
     usec_t sealed_next, foreign_next, bad_next, conflict_next; /* the next such events */
 };

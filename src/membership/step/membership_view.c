@@ -67,17 +67,16 @@ crashes_of(const struct membership *c, const struct swim_member *m)
 static struct view *
 view_make(struct membership *c, const struct ring_entries *ops)
 {
-    struct membership_list nodes = { 0 };
+    struct array nodes = { 0 };
     struct view *v;
     uint64_t number = c->view ? c->view->number + 1 : 1;
 
     for (struct swim_member m = SWIM_ALL; swim_member_next(c->swim, &m);) {
-        struct view_node *n =
-            member_shows(c, &m) ? membership_list_add(c, &nodes, sizeof *n) : NULL;
+        if (member_shows(c, &m)) {
+            struct view_node n = { .info = *m.info, .state = m.state, .since = m.since };
 
-        if (n) {
-            *n = (struct view_node){ .info = *m.info, .state = m.state, .since = m.since };
-            n->crashes = crashes_of(c, &m);
+            n.crashes = crashes_of(c, &m);
+            (void)membership_added(c, array_append(&nodes, &n, sizeof n));
         }
     }
     v = view_next(c->view, number, c->self.id, nodes.items, nodes.count, ops);
