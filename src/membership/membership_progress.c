@@ -3,7 +3,6 @@
  */
 #include "membership/membership.h"
 #include "node/core/worker.h"
-#include "store/store.h"
 #include "store/store_replication.h"
 
 #define FETCHED_STEP (100 * USEC_PER_MSEC) /* each change is reported to membership */

@@ -1,7 +1,6 @@
 #include "membership/agreement/membership_disk.h"
 #include "membership/gossip/membership_members.h"
 #include "membership/gossip/membership_send.h"
-#include "membership/knowledge/membership_rings.h"
 #include "membership/knowledge/membership_saved.h"
 #include "proto/gossip_codec.h"
 #include <assert.h>

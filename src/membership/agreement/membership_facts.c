@@ -6,7 +6,6 @@
 #include "membership/gossip/membership_members.h"
 #include "membership/knowledge/membership_others.h"
 #include "membership/knowledge/membership_ring.h"
-#include "membership/knowledge/membership_rings.h"
 
 /* For the profile "lan"; see membership_scale(). */
 #define TELL_QUIET  (300 * USEC_PER_MSEC) /* without changes, before the digest is announced */

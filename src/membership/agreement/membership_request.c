@@ -1,5 +1,4 @@
 #include "membership/agreement/membership_request.h"
-#include "membership/agreement/membership_change.h"
 #include "membership/agreement/membership_facts.h"
 #include "membership/agreement/membership_majority.h"
 #include "membership/agreement/membership_votes.h"

@@ -8,7 +8,6 @@
 #include "membership/knowledge/membership_life.h"
 #include "membership/knowledge/membership_others.h"
 #include "membership/knowledge/membership_ring.h"
-#include "membership/knowledge/membership_rings.h"
 #include "membership/knowledge/membership_saved.h"
 #include "membership/repair/membership_complete.h"
 #include "node/core/node.h"

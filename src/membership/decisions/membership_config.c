@@ -1,5 +1,4 @@
 #include "membership/decisions/membership_config.h"
-#include "cluster/agreement.h"
 #include "membership/agreement/membership_majority.h"
 #include "membership/agreement/membership_request.h"
 #include "membership/decisions/membership_group.h"

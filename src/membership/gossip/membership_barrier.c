@@ -2,7 +2,6 @@
 #include "base/hash.h"
 #include "membership/gossip/membership_send.h"
 #include "membership/knowledge/membership_others.h"
-#include "membership/knowledge/membership_ring.h"
 #include "membership/knowledge/membership_rings.h"
 #include "membership/knowledge/membership_saved.h"
 

@@ -1,7 +1,6 @@
 #include "membership/gossip/membership_clock.h"
 #include "membership/gossip/membership_send.h"
 #include "node/core/node.h"
-#include "store/store.h"
 #include "store/store_replication.h"
 
 #define COMPARE_EVERY USEC_PER_SEC

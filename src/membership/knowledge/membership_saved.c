@@ -1,6 +1,5 @@
 #include "membership/knowledge/membership_saved.h"
 #include "membership/knowledge/membership_ring.h"
-#include "membership/knowledge/membership_rings.h"
 
 bool
 membership_saved_read(struct membership *c, const struct gossip_message *m)

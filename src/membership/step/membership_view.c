@@ -6,7 +6,6 @@
 #include "membership/decisions/membership_config.h"
 #include "membership/decisions/membership_rights.h"
 #include "membership/decisions/membership_takeover.h"
-#include "membership/gossip/membership_barrier.h"
 #include "membership/gossip/membership_dead.h"
 #include "membership/gossip/membership_superseded.h"
 #include "membership/knowledge/membership_life.h"

@@ -9,10 +9,8 @@
 #include "node/wal/record_convert.h"
 #include "node/wal/wal_buffer.h"
 #include "proto/record_codec.h"
-#include "settings/write_level.h"
 #include "store/store.h"
 #include "store/store_pools.h"
-#include "store/store_replication.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -8,7 +8,6 @@
 #include "node/peer/peers.h"
 #include "node/replication/quorum.h"
 #include "node/replication/request_dedup.h"
-#include "settings/write_level.h"
 
 #define UNAGREED_LOOK (5 * USEC_PER_MSEC) /* a renewed lease brings no new view */
 

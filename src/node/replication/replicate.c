@@ -13,9 +13,7 @@
 #include "node/wal/record_convert.h"
 #include "node/wal/wal_buffer.h"
 #include "proto/record_codec.h"
-#include "store/store_replication.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 #define TOUCH_VALUE_MIN   64u /* bytes; a shorter value goes with its touch */

@@ -11,7 +11,6 @@
 #include "node/replication/replica_wait.h"
 #include "node/replication/replicate.h"
 #include "proto/record_codec.h"
-#include "settings/write_level.h"
 
 /* Replicas take a relay as current, however long its read has taken. */
 static bool

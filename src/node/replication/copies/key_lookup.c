@@ -7,7 +7,6 @@
 #include "node/replication/copies/eviction_report.h"
 #include "node/replication/replicate.h"
 #include "store/store_replication.h"
-#include "types/record.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,6 @@
 #include "cluster/view.h"
 #include "node/core/worker.h"
 #include "node/replication/missed_writes.h"
-#include "settings/write_level.h"
 #include "store/store_replication.h"
 
 uint64_t

@@ -1,7 +1,6 @@
 #include "node/replication/resync/repair.h"
 #include "cluster/view_quorum.h"
 #include "node/peer/peers.h"
-#include "node/replication/invalidation.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/quorum.h"
 #include "node/replication/resync/handoff.h"
