@@ -23,9 +23,9 @@ struct membership_majority {
     bool is_noted;   /* a minority, in the log and the metric */
     bool has_leases; /* see membership_majority_allows_leases() */
     usec_t poll_since, polled_at, poll_next;
-    struct array heard;           /* node_id: since the last suspicion */
-    usec_t skips_until;           /* its views skip dead nodes, and it deposes none */
-    uint64_t skipped;             /* digest of those nodes */
+    struct array heard; /* node_id: since the last suspicion */
+    usec_t skips_until; /* its views skip dead nodes, and it deposes none */
+    uint64_t skipped;   /* digest of those nodes */
 };
 
 /* True once this node has reached most nodes, or has had a lease, while there are quorum keys. */

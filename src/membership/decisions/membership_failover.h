@@ -5,8 +5,8 @@
 #include "membership/shared/membership_outbox.h"
 
 struct membership_failover {
-    struct array given_up;           /* node_id: by an operator, but still in the ring */
-    uint64_t drafts_ended;           /* membership_ring.drafts_ended, for that list */
+    struct array given_up; /* node_id: by an operator, but still in the ring */
+    uint64_t drafts_ended; /* membership_ring.drafts_ended, for that list */
     usec_t resync_next, forget_next, forget_spread;
 };
 

@@ -16,12 +16,12 @@
 #include "membership/shared/membership_outbox.h"
 
 struct membership_unreachable {
-    struct array reports;           /* struct report */
-    usec_t give_up_until;           /* end of UNREACHABLE_GIVES_UP */
-    usec_t report_until;            /* the first reports of UNREACHABLE_OUT arrive by then */
-    usec_t tell_at;                 /* when it next repeats why it is dead */
-    usec_t ran_at;                  /* time of the last step */
-    usec_t late_until;              /* reports may be about a pause until then */
+    struct array reports; /* struct report */
+    usec_t give_up_until; /* end of UNREACHABLE_GIVES_UP */
+    usec_t report_until;  /* the first reports of UNREACHABLE_OUT arrive by then */
+    usec_t tell_at;       /* when it next repeats why it is dead */
+    usec_t ran_at;        /* time of the last step */
+    usec_t late_until;    /* reports may be about a pause until then */
 };
 
 /* Sends a member a GOSSIP_LINK. */

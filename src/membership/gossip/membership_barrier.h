@@ -33,9 +33,9 @@ struct membership_barrier {
     node_id cause; /* the node of the ring entry that has begun it */
     uint32_t seq;
     usec_t since, ask_at;
-    unsigned tries;                               /* rounds of requests for this ring */
-    uint64_t digest;                              /* of the ring to confirm */
-    struct array neighbours, confirmed;           /* node_id */
+    unsigned tries;                     /* rounds of requests for this ring */
+    uint64_t digest;                    /* of the ring to confirm */
+    struct array neighbours, confirmed; /* node_id */
     /* The pending request of other nodes. */
     struct gossip_message question;
     struct addr questioner;                   /* port 0: there is none */

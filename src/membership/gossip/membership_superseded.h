@@ -16,9 +16,9 @@
 #include "membership/shared/membership_outbox.h"
 
 struct membership_superseded {
-    struct array deaths;           /* struct death, sorted by id */
-    uint32_t size;                 /* the former size for the next death; 0: not known yet */
-    uint32_t grown;                /* the latest size, which may not have lasted yet */
+    struct array deaths; /* struct death, sorted by id */
+    uint32_t size;       /* the former size for the next death; 0: not known yet */
+    uint32_t grown;      /* the latest size, which may not have lasted yet */
     usec_t since, grown_at;
 };
 

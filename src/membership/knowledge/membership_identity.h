@@ -50,8 +50,8 @@ struct membership_caller {
     struct membership_source source;
     const struct gossip_codec_header *header;
     struct array message, info; /* struct gossip_message; their struct member_info */
-    bool is_pending; /* it was sent only a digest, so the full state may follow */
-    bool is_awaited; /* this node waits for the nodes of its saved ring */
+    bool is_pending;            /* it was sent only a digest, so the full state may follow */
+    bool is_awaited;            /* this node waits for the nodes of its saved ring */
 };
 
 /* Returns the identity for the header of a packet. */

@@ -24,25 +24,25 @@
 /* What the parts ask of the driver, and of the end of the call. Any part may write it. */
 struct membership_outbox {
     /* Emptied at the start of each call. */
-    struct buf bytes;            /* the datagrams, concatenated */
-    struct array send;           /* struct membership_datagram */
-    struct array sync;           /* struct addr */
-    struct array tcp;            /* struct swim_tcp */
-    struct array note;           /* struct membership_event */
-    struct buf votes;            /* to save */
-    usec_t wake_at;              /* of all timers except swim's */
+    struct buf bytes;  /* the datagrams, concatenated */
+    struct array send; /* struct membership_datagram */
+    struct array sync; /* struct addr */
+    struct array tcp;  /* struct swim_tcp */
+    struct array note; /* struct membership_event */
+    struct buf votes;  /* to save */
+    usec_t wake_at;    /* of all timers except swim's */
     /* Kept until a step has acted on it. */
-    struct array changed;           /* node_id: members that SWIM has news of */
-    bool has_lost_member;           /* one of them is suspected or dead */
-    bool was_dead;                  /* this node has refuted its death */
-    bool view_stale;                /* a new view is needed, */
-    usec_t view_next;               /* ... at this time or later, */
-    usec_t view_soon;               /* ... or at this one after a member has died */
-    bool view_given;                /* the driver owns the latest view */
-    bool members_moved;             /* the gauges need an update */
-    bool tell_ready;                /* self.ready or self.first_run has to be announced */
-    bool keys_new;                  /* the driver has not seen the key ring yet */
-    bool keys_told;                 /* the others know whether this node has saved it */
+    struct array changed; /* node_id: members that SWIM has news of */
+    bool has_lost_member; /* one of them is suspected or dead */
+    bool was_dead;        /* this node has refuted its death */
+    bool view_stale;      /* a new view is needed, */
+    usec_t view_next;     /* ... at this time or later, */
+    usec_t view_soon;     /* ... or at this one after a member has died */
+    bool view_given;      /* the driver owns the latest view */
+    bool members_moved;   /* the gauges need an update */
+    bool tell_ready;      /* self.ready or self.first_run has to be announced */
+    bool keys_new;        /* the driver has not seen the key ring yet */
+    bool keys_told;       /* the others know whether this node has saved it */
     /* Of all packets. */
     uint64_t sequence;   /* of the one that was sent last */
     usec_t differs_next; /* see MEMBERSHIP_DIFFERS_EVERY */

@@ -16,7 +16,10 @@ rule_word(enum rule rule)
 #define REASON(name, nodes, text) #name,
 #include "membership/membership_reasons.def"
 #undef REASON
-        "STAND_IN", "INVALIDATION", "FORMER_KEYS", "EARLY_WALK",
+        "STAND_IN",
+        "INVALIDATION",
+        "FORMER_KEYS",
+        "EARLY_WALK",
     };
 
     return word[rule];

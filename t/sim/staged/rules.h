@@ -16,7 +16,7 @@ enum rule {
     RULES
 };
 
-extern enum rule rule_off; /* RULES: all are on */
+extern enum rule rule_off;        /* RULES: all are on */
 extern unsigned rule_acts[RULES]; /* on all nodes; also counts while the rule is off */
 
 /* Returns a static word, such as "PAUSED". */

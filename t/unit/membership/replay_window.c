@@ -101,9 +101,9 @@ Test(replay_window, longest_silent_sender_is_evicted)
     for (usec_t i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         cr_assert(replay_window_check(&arrivals, 1 + rng_next(&rng) / 2, 1, 1, i) == REPLAY_NEW);
     }
-    cr_expect(eq(sz, arrivals.count, CLUSTER_MEMBERS_MAX));
+    cr_expect(eq(sz, arrivals.senders.count, CLUSTER_MEMBERS_MAX));
     cr_assert(replay_window_check(&arrivals, UINT64_MAX, 1, 1, 5) == REPLAY_NEW);
-    cr_expect(eq(sz, arrivals.count, CLUSTER_MEMBERS_MAX));
+    cr_expect(eq(sz, arrivals.senders.count, CLUSTER_MEMBERS_MAX));
     rng_init(&rng, 2);
     cr_expect(eq(int, take(1 + rng_next(&rng) / 2, 1, 1), REPLAY_NEW), "the first of all");
     (void)rng_next(&rng); /* that sender was evicted */

@@ -192,7 +192,7 @@ Test(packed_value, scans_and_transactions_give_the_whole_value)
     engine_begin(&e, user_key(0), &t);
     cr_assert(store_set_expiry(&t, store_expiry(e.ctx, 5)) && store_txn_record(&t, &r));
     store_unlock(&t);
-    record_check(&seen, &r, 0);
+    record_check(&seen, &r);
     store_unpin(e.ctx, r.pinned);
     cr_expect(seen == 2 && is_compressed(&e, user_key(0)), "a touch leaves it packed");
     engine_pass(&e, 6);
