@@ -446,6 +446,7 @@ membership_restore_look(struct membership *c, usec_t now)
     if (result == RESTORE_NOT && membership_restore_holds_back(c, now)) {
         result = behind_wait(c, now);
     }
+    c->restore->has_resumed = result == RESTORE_ALL;
     if (result == RESTORE_WAIT) {
         (void)membership_is_due(c, c->restore->until, now);
         (void)membership_is_due(c, c->restore->locked_until, now);

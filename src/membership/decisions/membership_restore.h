@@ -24,6 +24,7 @@
 #include "membership/shared/membership_outbox.h"
 
 struct membership_restore {
+    bool has_resumed;    /* its last result was RESTORE_ALL */
     bool is_noted;       /* it has reported that it waits for other nodes */
     usec_t until;        /* end of the wait for the nodes of its last run; 0: there were none */
     usec_t locked_until; /* it starts no cluster until then; 0: not locked out */

@@ -739,6 +739,24 @@ Test(membership_stopped, empty_node_that_ran_last_ends_the_wait_of_the_others)
     agree(3, 3);
 }
 
+/* The last two nodes ran on without a majority, so the last saved ring is a draft. */
+Test(membership_stopped, last_node_goes_on_serving_when_the_voters_replace_its_draft)
+{
+    cluster_with_disks(5, "3", "quorum", true);
+    stop_in_turn(0, 5, 0);
+    start_with_all_seeds(4);
+    pass(5 * SEC);
+    cr_assert(view_is_serving(world.node[4].view));
+    cr_assert(world.node[4].control->ring->draft != 0);
+    for (int i = 0; i < 4; i++) {
+        start_with_all_seeds(i);
+    }
+    for (usec_t until = world.now + 20 * SEC; world.now < until; pass(MSEC)) {
+        cr_assert(eq(int, membership_phase(world.node[4].control), PHASE_UP));
+    }
+    agree(5, 5);
+}
+
 /* Its last ring was a draft, so the voters' ring, which it uses meanwhile, names it as a primary.
  */
 Test(membership_stopped, nodes_still_wait_after_they_are_stopped_while_they_wait)
