@@ -259,6 +259,36 @@ view_quorum_add_borrowed(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v)
     }
 }
 
+/* Names the primary and its ring entry at a position; 0: there is none. */
+static uint64_t
+primary_known_as(const struct view *v, uint32_t position)
+{
+    uint16_t at = view_primary_at(v, position);
+
+    return at != VIEW_NO_NODE ? v->node[at].info.id + (uint64_t)v->node[at].entry_stamp : 0;
+}
+
+void
+view_quorum_add_new_primaries(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v,
+                              const struct view *before)
+{
+    if (v->placement != before->placement || ring_points(before->ring) == 0) {
+        memset(bits, 0xff, VIEW_QUORUM_WORDS * sizeof *bits);
+        return;
+    }
+    for (int old = 0; old <= (v->placement != RING_NATIVE); old++) {
+        const struct ring *ring = old ? before->ring : v->ring;
+
+        for (size_t i = 0; i < ring_points(ring); i++) {
+            uint32_t at = ring_position_at(ring, i);
+
+            if (primary_known_as(v, at) != primary_known_as(before, at)) {
+                groups_add_of(bits, v, ring, i);
+            }
+        }
+    }
+}
+
 void
 view_quorum_drop_owned(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v)
 {

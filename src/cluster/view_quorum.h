@@ -41,6 +41,9 @@ void view_quorum_differ(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v,
                         const struct view *before);
 /* Adds the groups with keys that this node serves, although the current ring names other owners. */
 void view_quorum_add_borrowed(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v);
+/* Adds the groups whose primary is another node than in `before`, or has another ring entry. */
+void view_quorum_add_new_primaries(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v,
+                                   const struct view *before);
 /* Removes the groups in which this node owns every key, by one of the two rings. */
 void view_quorum_drop_owned(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v);
 /* True if an orphaned group has a dead owner, or with has_disks a stopped one. */

@@ -2,7 +2,6 @@
 #include "cluster/view_quorum.h"
 #include "membership/knowledge/membership_saved.h"
 #include "membership/repair/membership_anti_entropy.h"
-#include <string.h>
 
 /* A saved word of groups is a GOSSIP_DIGEST with this plus its index as digest. Release 0.2.0
  * takes that for a time, and ignores it as too late. */
@@ -59,9 +58,13 @@ membership_former_keys_on_view(struct membership *c, struct view *v, usec_t now)
     if (view_is_serving(v) && v->orphans) {
         view_quorum_add_borrowed(s->groups, v);
     }
-    memset(v->former, 0, sizeof v->former);
+    if (v->ring_digest != c->view->ring_digest) {
+        view_quorum_add_new_primaries(s->new_primaries, v, c->view);
+    }
+    for (unsigned w = 0; w < VIEW_QUORUM_WORDS; w++) {
+        v->former[w] = v->lag == VIEW_LAG_ANY ? s->groups[w] & s->new_primaries[w] : 0;
+    }
     if (v->lag == VIEW_LAG_ANY) {
-        memcpy(v->former, s->groups, sizeof v->former);
         view_quorum_drop_owned(v->former, v);
     }
 }

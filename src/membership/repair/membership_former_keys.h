@@ -7,7 +7,8 @@
  *
  * Keys count by groups (cluster/view_quorum.h), which are saved with the ring. A doubt in a repair
  * can delete an untouched key, so few nodes may count any one group. For the same reason, only
- * writes since the last complete change of the ring count: the owners have all earlier ones.
+ * writes since the last complete change of the ring count: the owners have all earlier ones. And a
+ * group does not count while its primary has stayed, because that has seen every write of it.
  */
 #pragma once
 #include "membership/shared/membership_outbox.h"
@@ -15,6 +16,7 @@
 struct membership_former_keys {
     bool ignores_saved; /* the saved ring: it has been in sync since, or has no records */
     uint64_t groups[VIEW_QUORUM_WORDS];
+    uint64_t new_primaries[VIEW_QUORUM_WORDS]; /* the others have had one primary all the time */
 };
 
 /* Takes a GOSSIP_DIGEST of the saved ring. Returns false if it is of another kind. */

@@ -88,6 +88,36 @@ Test(membership_former_keys, keys_that_went_to_a_new_node_count)
     cr_assert(not(zero(uint, return_check(had))));
 }
 
+/* Node 1 gets copies for the dead node 0, is demoted, and loses them again when node 0 joins. */
+Test(membership_former_keys, copies_of_a_primary_that_has_stayed_do_not_count)
+{
+    bool had[CLUSTER_PARTITIONS], has[CLUSTER_PARTITIONS];
+    unsigned stayed = 0, moved = 0;
+
+    cluster_with_copies(COUNT);
+    world.node[1].offers_late = true; /* so it does not get in sync in between */
+    stop(0);
+    pass(80 * SEC);
+    held_find(had, 1);
+    world.node[1].device = CLUSTER_DEVICE_FAILS;
+    pass(2 * SEC);
+    start_again(0);
+    pass(10 * SEC);
+    const struct view *v = world.node[1].view;
+
+    cr_assert(serving(0) && !view_is_serving(v) && v->lag == VIEW_LAG_ANY);
+    held_find(has, 1);
+    for (unsigned group = 0; group < CLUSTER_PARTITIONS; group++) {
+        bool has_moved = v->node[view_primary_at(v, group)].info.id == id_of(0);
+
+        if (had[group] && !has[group]) {
+            cr_assert(eq(int, view_quorum_has(v->former, group), has_moved), "group %u", group);
+            *(has_moved ? &moved : &stayed) += 1;
+        }
+    }
+    cr_assert(stayed > 0 && moved > 0);
+}
+
 Test(membership_former_keys, repair_that_a_restart_interrupts_is_still_owed)
 {
     cluster_with_copies(COUNT);
