@@ -96,10 +96,10 @@ resync_begin(struct stage *s, unsigned nodes, unsigned seconds)
     return key;
 }
 
-/* A node is frozen between its resync and its takeover, and a write skips it. It wakes up and
- * refutes only a suspicion. The primary cannot connect to it in time to report the write. */
+/* A node is frozen during its resync, and a write skips it. It wakes up, and refutes only a
+ * suspicion. The primary cannot connect to it in time to report the write. */
 static void
-node_paused_after_resync_gets_skipped_write(struct stage *s)
+node_paused_in_resync_gets_skipped_write(struct stage *s)
 {
     const char *key = resync_begin(s, 3, 1);
 
@@ -112,10 +112,10 @@ node_paused_after_resync_gets_skipped_write(struct stage *s)
     stage_expect(s, 2, key, "new");
 }
 
-/* A node is cut off between its resync and its takeover, and a write skips it. When the cut ends,
- * the primary cannot connect to it in time to report the write. */
+/* A firewall rejects all traffic of a node for a moment of its resync. It is declared dead, and a
+ * write skips it. The primary cannot connect to it in time to report the write. */
 static void
-node_declared_dead_after_resync_gets_skipped_write(struct stage *s)
+node_declared_dead_in_resync_gets_skipped_write(struct stage *s)
 {
     const char *key = resync_begin(s, 3, 1);
 
@@ -129,8 +129,8 @@ node_declared_dead_after_resync_gets_skipped_write(struct stage *s)
     stage_expect(s, 2, key, "new");
 }
 
-/* No node can connect to a primary, so it gives up its keys and resyncs. Then a write skips it. It
- * returns once most nodes reach it, but the node that has executed the write is not among them. */
+/* No node can connect to one that resyncs, so it counts as dead, and a write skips it. It returns
+ * once most nodes reach it, but the primary of that write is not among them. */
 static void
 node_that_was_unreachable_gets_skipped_write(struct stage *s)
 {
@@ -227,8 +227,8 @@ replica_copies_keys_after_failed_drain(struct stage *s)
 
 const struct scenario this_node_scenarios[] = {
     { RULE_RESYNC, returned_node_gets_later_writes },
-    { RULE_PAUSED, node_paused_after_resync_gets_skipped_write },
-    { RULE_DECLARED_DEAD, node_declared_dead_after_resync_gets_skipped_write },
+    { RULE_PAUSED, node_paused_in_resync_gets_skipped_write },
+    { RULE_DECLARED_DEAD, node_declared_dead_in_resync_gets_skipped_write },
     { RULE_REACHABLE, node_that_was_unreachable_gets_skipped_write },
     { RULE_RESYNC_SHORT, resyncing_node_copies_keys_of_failed_drain },
     { RULE_UNCOPIED_PRIMARY, primary_gets_keys_after_failed_drain },
