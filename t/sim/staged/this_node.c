@@ -75,11 +75,11 @@ returned_node_gets_later_writes(struct stage *s)
 /* Restarts node 2 without its records, and waits until it has read all keys of node 1. Those of
  * node 0 take about so many seconds more. Returns a key of node 1 with the value "old". */
 static const char *
-resync_begin(struct stage *s, unsigned nodes, unsigned seconds)
+resync_begin(struct stage *s, unsigned seconds)
 {
     char filler[4000] = "";
 
-    stage_start(s, nodes, "replicas=2 resync_rate=64k write_level=all write_levels=");
+    stage_start(s, 3, "replicas=2 resync_rate=64k write_level=all write_levels=");
     const char *key = stage_key(s, 0, "", "21");
 
     memset(filler, 'f', sizeof filler - 1);
@@ -101,7 +101,7 @@ resync_begin(struct stage *s, unsigned nodes, unsigned seconds)
 static void
 node_paused_in_resync_gets_skipped_write(struct stage *s)
 {
-    const char *key = resync_begin(s, 3, 1);
+    const char *key = resync_begin(s, 1);
 
     host_stop(&s->host[2], true);
     inbound_block(s, 2, true);
@@ -117,7 +117,7 @@ node_paused_in_resync_gets_skipped_write(struct stage *s)
 static void
 node_declared_dead_in_resync_gets_skipped_write(struct stage *s)
 {
-    const char *key = resync_begin(s, 3, 1);
+    const char *key = resync_begin(s, 1);
 
     s->paths.path[0][2].rejects = s->paths.path[1][2].rejects = true;
     stage_isolate(s, 2, true);
@@ -129,21 +129,25 @@ node_declared_dead_in_resync_gets_skipped_write(struct stage *s)
     stage_expect(s, 2, key, "new");
 }
 
-/* No node can connect to one that resyncs, so it counts as dead, and a write skips it. It returns
- * once most nodes reach it, but the primary of that write is not among them. */
+/* No node can connect to one that resyncs, so it counts as dead. Its links fail again just as it
+ * returns. A write skips it before the primary has the news, and no report can follow. */
 static void
 node_that_was_unreachable_gets_skipped_write(struct stage *s)
 {
-    const char *key = resync_begin(s, 4, 6);
+    const char *key = resync_begin(s, 5);
 
     inbound_block(s, 2, true);
-    STAGE_UNTIL(s, view_node_is_unreachable(stage_member(s, 1, 2)));
-    stage_write(s, 1, key, "new");
+    STAGE_UNTIL(s, view_node_is_unreachable(stage_member(s, 0, 2)));
+    s->paths.path[2][1].delay = 8 * USEC_PER_MSEC;
+    s->paths.path[0][1].delay = 8 * USEC_PER_MSEC;
     inbound_block(s, 2, false);
-    for (unsigned i = 0; i < 4; i++) {
-        s->paths.path[1][i].no_tcp = i != 1;
-    }
-    STAGE_UNTIL(s, node_serves(s, 2));
+    STAGE_UNTIL(s, stage_member(s, 0, 2)->state == MEMBER_ALIVE);
+    inbound_block(s, 2, true);
+    stage_isolate(s, 1, true);
+    stage_write(s, 1, key, "new");
+    stage_need(s, view_node_is_unreachable(stage_member(s, 1, 2)), "the write skips the node");
+    stage_isolate(s, 1, false);
+    stage_run(s, 2500 * USEC_PER_MSEC);
     stage_expect(s, 2, key, "new");
 }
 
