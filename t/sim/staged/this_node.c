@@ -147,7 +147,7 @@ node_that_was_unreachable_gets_skipped_write(struct stage *s)
     stage_write(s, 1, key, "new");
     stage_need(s, view_node_is_unreachable(stage_member(s, 1, 2)), "the write skips the node");
     stage_isolate(s, 1, false);
-    stage_run(s, 2500 * USEC_PER_MSEC);
+    stage_run(s, 4 * USEC_PER_SEC); /* it would count as dead again soon after */
     stage_expect(s, 2, key, "new");
 }
 
