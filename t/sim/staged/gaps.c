@@ -171,6 +171,6 @@ const struct scenario gap_scenarios[] = {
     { RULE_EVICTED, full_node_fetches_evicted_copies_again },
     { RULE_OTHER_LACKS, write_missed_in_barrier_reaches_new_primary },
     { RULE_GAP_IN_BARRIER, write_missed_in_barrier_reaches_new_primary },
-    { RULE_EARLY_TAKEOVER, write_missed_before_takeover_reaches_new_primary },
+    { RULE_UNCOPIED_PRIMARY, write_missed_before_takeover_reaches_new_primary },
     { 0 },
 };
