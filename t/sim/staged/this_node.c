@@ -108,7 +108,7 @@ node_paused_in_resync_gets_skipped_write(struct stage *s)
     STAGE_UNTIL(s, stage_member(s, 1, 2)->state == MEMBER_DEAD);
     stage_write(s, 1, key, "new");
     host_stop(&s->host[2], false);
-    STAGE_UNTIL(s, node_serves(s, 2));
+    stage_run(s, 2500 * USEC_PER_MSEC); /* enough for a whole resync */
     stage_expect(s, 2, key, "new");
 }
 
@@ -125,7 +125,7 @@ node_declared_dead_in_resync_gets_skipped_write(struct stage *s)
     STAGE_UNTIL(s, stage_member(s, 1, 2)->state == MEMBER_DEAD);
     stage_write(s, 1, key, "new");
     stage_isolate(s, 2, false);
-    STAGE_UNTIL(s, node_serves(s, 2));
+    stage_run(s, 2500 * USEC_PER_MSEC); /* enough for a whole resync */
     stage_expect(s, 2, key, "new");
 }
 
