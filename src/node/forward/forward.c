@@ -302,10 +302,11 @@ forward_fail(struct request *r, enum reply_code why)
     if (d && r->held != 0) {
         forward_pull_fail_all(r, why);
     }
+    forward_pull_rewind(r);
     joiners_fail(r, why);
     for (unsigned i = 0; i < r->count && d; i++) {
         if ((r->begun >> i & 1) != 0 && r->slot[i]) {
-            /* The value's header is already queued, so no error reply can follow. */
+            /* A part of the value is already queued, so no error reply can follow. */
             replyq_fill(&d->out, r->slot[i], NULL, 0);
             d->lost = true;
         } else if (r->slot[i]) {

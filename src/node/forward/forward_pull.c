@@ -66,6 +66,12 @@ forward_pull_begin(struct request *r, unsigned i, const struct peer_entry *e, st
 {
     struct client *d = r->deferred.client;
 
+    if (d && !note_add(r, i, e, text)) {
+        d->lost = true;
+    }
+    if (e->kind != PEER_ANSWER_HELD) {
+        return false;
+    }
     r->held |= UINT64_C(1) << i;
     if (!d) {
         pull_send(r->link, r->id, i, (struct peer_pull){ .kind = PEER_PULL_DROP });
@@ -73,7 +79,6 @@ forward_pull_begin(struct request *r, unsigned i, const struct peer_entry *e, st
         return true;
     }
     d->held++;
-    d->lost = !note_add(r, i, e, text) || d->lost;
     forward_record_latency(r, i); /* the rest depends on the client */
     return false;
 }
@@ -120,6 +125,9 @@ forward_pull_received(struct request *r, unsigned i, size_t n, bool last)
     struct client *d = r->deferred.client;
 
     note_deliver(r, i);
+    if ((r->held >> i & 1) == 0) {
+        return;
+    }
     if (last || n >= d->credit) {
         credit_end(r, i);
     } else if ((r->pulled >> i & 1) != 0) { /* a primary that stops sends its values unasked */
@@ -128,6 +136,23 @@ forward_pull_received(struct request *r, unsigned i, size_t n, bool last)
     if (last) {
         r->held &= ~(UINT64_C(1) << i);
         d->held--;
+    }
+}
+
+void
+forward_pull_rewind(struct request *r)
+{
+    struct client *d = r->deferred.client;
+
+    for (uint64_t rest = d ? r->begun & ~r->held : 0; rest != 0; rest &= rest - 1) {
+        unsigned i = (unsigned)__builtin_ctzll(rest);
+
+        if (r->slot[i] && !replyq_find_note(r->slot[i])) {
+            continue; /* a part of its value is queued */
+        }
+        replyq_free_note(&d->out, &d->worker->replyq,
+                         r->slot[i] ? replyq_take_note(r->slot[i]) : NULL);
+        r->begun &= ~(UINT64_C(1) << i);
     }
 }
 

@@ -16,16 +16,19 @@
 #include "node/core/client.h"
 #include "node/peer/link.h"
 
-/* Keeps the text around the held value of the i-th reply. Returns true if the reply has ended,
- * because the client is gone. */
+/* Keeps the text around the value of the i-th reply, which is held or follows in chunks. Returns
+ * true if the reply has ended, because the client is gone. */
 bool forward_pull_begin(struct request *r, unsigned i, const struct peer_entry *e,
                         struct slice text);
 /* Releases the values that a reply holds for a request that has ended. */
 void forward_pull_drop_late(struct link *l, const struct peer_frame *f, struct slice body);
 /* Makes the coalesced request j a request of its own for the value that is held for r. */
 void forward_pull_share(const struct request *r, unsigned i, struct request *j);
-/* Accounts for a chunk of a held value. Queues the text before the first one. */
+/* Accounts for a chunk of a value. Queues the text before the first one. */
 void forward_pull_received(struct request *r, unsigned i, size_t n, bool last);
+/* Forgets the replies whose first chunk is missing and not held, so that their commands can be
+ * retried or fail. Call it when r has left its link. */
+void forward_pull_rewind(struct request *r);
 /* Releases the held value of the i-th reply, and fails the reply with why. Closes the client if it
  * has a part of the value. RPL_NOTHING: the client is closing anyway. */
 void forward_pull_fail(struct request *r, unsigned i, enum reply_code why);

@@ -146,13 +146,7 @@ answer_begin(struct request *r, unsigned i, const struct peer_entry *e, struct s
         answer_learn(r, size);
         d->expect = d->expect > size ? d->expect : (uint32_t)size;
     }
-    if (e->kind == PEER_ANSWER_HELD) {
-        return forward_pull_begin(r, i, e, bytes);
-    }
-    if (d) {
-        forward_fill_around(r, i, bytes, e->tail);
-    }
-    return false;
+    return forward_pull_begin(r, i, e, bytes);
 }
 
 /* Completes the reply with the copy that the primary has confirmed. */
@@ -349,10 +343,11 @@ part_take(struct request *r, unsigned i, struct slice body, bool last)
     struct client *d = r->deferred.client;
     struct replyq_segment *rest;
 
-    if (d && (r->held >> i & 1) != 0) {
-        forward_pull_received(r, i, body.len, last);
-    } else if (d && last) {
+    if (d && last && (r->held >> i & 1) == 0) {
         forward_record_latency(r, i);
+    }
+    if (d) {
+        forward_pull_received(r, i, body.len, last);
     }
     if (d && last) {
         replyq_fill(&d->out, r->slot[i], body.ptr, body.len);

@@ -4,6 +4,7 @@
 #include "node/flash/flash_reply.h"
 #include "node/forward/admit.h"
 #include "node/forward/forward.h"
+#include "node/forward/forward_pull.h"
 #include "node/forward/near_track.h"
 #include "node/forward/overload.h"
 #include "node/forward/retry_order.h"
@@ -62,6 +63,7 @@ forward_retry_start(struct request *r, usec_t at)
         joiners->kind = REQUEST_COMMANDS;
         forward_retry_start(joiners, at);
     }
+    forward_pull_rewind(r);
     if (!request_may_retry(r, p->worker->now)) {
         forward_fail(r, RPL_PEER_DOWN);
         return;

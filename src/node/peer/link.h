@@ -85,8 +85,8 @@ struct request {
     union {
         struct { /* COMMANDS, FLUSH, COALESCED */
             usec_t          asked;       /* when its first command arrived */
-            uint64_t        begun;       /* bit i: the client has a part of reply i, so that the
-                                            command can neither fail nor be retried */
+            uint64_t        begun;       /* bit i: the text around the value of reply i has come,
+                                            so that the command is not retried */
             uint64_t        held;        /* bit i: the primary holds its value: forward_pull.h */
             uint64_t        pulled;      /* bit i: that value has a part of the client's credit */
             node_id         named;       /* the primary that the last NOT_OWNER named, or 0 */
