@@ -70,13 +70,15 @@ repair_push(struct link *l, usec_t now)
 }
 
 /* Returns the version up to which pages need no values. A full store declines most records. In a
- * comparison it has most of them, and would evict to make room for a second copy of each. */
+ * comparison, or in the resync that copy_keep.h repeats, it has most of them already. */
 static uint64_t
 resync_since(const struct worker *w)
 {
     const struct store *s = w->node->store;
+    const struct view *v = w->view;
 
-    if (store_is_full(s) || w->view->fills || (w->view->copies_all && store_has_been_full(s))) {
+    if (store_is_full(s) || v->fills ||
+        ((v->copies_all || !view_is_serving(v)) && store_has_been_full(s))) {
         return RECORD_VERSION_MAX;
     }
     uint64_t own = store_unverified(s) > 0 ? store_version_at(s, w->view->sure_until) : 0;
