@@ -634,6 +634,38 @@ Test(forward, get_is_retried_after_a_broken_link)
     end();
 }
 
+/* The text around a value comes in a frame of its own, and the value in chunks after it. */
+Test(forward, failure_before_the_first_chunk_of_a_value_keeps_the_client)
+{
+    enum { LONG = PEER_INLINE_MAX + 1 };
+    static char set[LONG + 100];
+
+    for (int breaks = 0; breaks < 2; breaks++) {
+        begin(NULL);
+        snprintf(set, sizeof set, "set %s 0 0 %d\r\n%*d\r\n", near, LONG, LONG, 7);
+        says(set, "STORED\r\n");
+        m.held[0][1] = true;
+        says(keyed("get %n\r\n"), "");
+        m.held[0][1] = false;
+        m.piece = 16;
+        while (m.wire[0][1].link->first->begun == 0) {
+            cr_assert(mesh_step(&m));
+        }
+        cr_assert(zero(u64, m.wire[0][1].link->first->held));
+        m.piece = 0;
+        m.held[0][1] = !breaks;
+        if (breaks) {
+            mesh_break(&m, 0, 1);
+        }
+        for (int i = 0; i < 40; i++) {
+            mesh_wait(&m, 30 * USEC_PER_MSEC);
+        }
+        cr_assert(d.session != NULL);
+        cr_expect(breaks ? d.got.len > LONG : d.got.len == 5, "a retry, or a miss at the timeout");
+        end();
+    }
+}
+
 /* What was not sent yet is sent by the next connection, in the order in which it was asked. */
 Test(forward, a_broken_connection_keeps_the_order)
 {

@@ -602,6 +602,28 @@ Test(full_cluster, node_that_has_evicted_copies_before_its_takeover_compares, LO
     cr_expect(eq(uint, m.node[1].node->gap, GAP_EVICTED));
 }
 
+/* With flash or compression, a node that evicts is not full for most of the time. */
+Test(full_cluster, resync_of_a_node_that_has_been_full_repeats_no_value)
+{
+    static struct keys k;
+
+    begin(2, "write_level=all");
+    fill(FITS * 5 / 4);
+    cr_assert(store_set_limit(m.node[1].node->store, 16u << 20));
+    (void)store_tick(m.node[1].worker->ctx, 1000);
+    cr_assert(not(store_is_full(m.node[1].node->store)));
+    keys_set(&k, "key", 100);
+    m.place[1] = RING_SYNCING;
+    m.copies++;
+    mesh_settle_and_sweep(&m);
+    for (int i = 0; atomic_load(&m.node[1].worker->copied) != m.copies; i++) {
+        cr_assert(lt(int, i, 1000), "the resync ends");
+        pass(1);
+    }
+    cr_expect(eq(uint, keys_on(&k, 1), k.count));
+    cr_expect(lt(i64, metric(1, M_PULLED_BYTES), FITS * VALUE / 4));
+}
+
 /* Node 1 has only copies, and less memory than their primary. */
 Test(full_cluster, node_that_does_not_serve_evicts_old_copies_before_new_ones)
 {
