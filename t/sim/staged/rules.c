@@ -1,6 +1,7 @@
 #include "rules.h"
 #include "membership/repair/membership_anti_entropy.h"
 #include "membership/repair/membership_former_keys.h"
+#include "membership/repair/membership_stand_in.h"
 #include "node/replication/invalidation.h"
 #include "node/replication/resync/handoff.h"
 #include "node/replication/resync/stand_in.h"
@@ -64,6 +65,19 @@ __wrap_stand_in_saw_no_write(const struct worker *w, node_id sender, uint32_t ri
     return __real_stand_in_saw_no_write(w, sender, ring, key, hash) && rule_applies(RULE_STAND_IN);
 }
 
+__typeof__(membership_stand_in_on_view) __real_membership_stand_in_on_view,
+    __wrap_membership_stand_in_on_view;
+
+/* The workers also read the view directly. */
+void
+__wrap_membership_stand_in_on_view(struct membership *c, struct view *v, usec_t now)
+{
+    __real_membership_stand_in_on_view(c, v, now);
+    if (v->stand_in.absent != 0 && rule_off == RULE_STAND_IN) {
+        v->stand_in = (struct view_stand_in){ 0 };
+    }
+}
+
 __typeof__(invalidation_add) __real_invalidation_add, __wrap_invalidation_add;
 
 void
@@ -84,6 +98,17 @@ __wrap_invalidation_add_frame(struct link *l, struct request *frame)
     }
 }
 
+__typeof__(invalidation_step) __real_invalidation_step, __wrap_invalidation_step;
+
+/* It adds the frames that are overdue before peer_timeout, by calls that no wrapper sees. */
+void
+__wrap_invalidation_step(struct peers *p)
+{
+    if (rule_off != RULE_INVALIDATION) {
+        __real_invalidation_step(p);
+    }
+}
+
 __typeof__(membership_former_keys_on_view) __real_membership_former_keys_on_view,
     __wrap_membership_former_keys_on_view;
 
@@ -96,6 +121,7 @@ __wrap_membership_former_keys_on_view(struct membership *c, struct view *v, usec
     if (memcmp(v->former, none, sizeof none) != 0 && !rule_applies(RULE_FORMER_KEYS)) {
         memset(v->former, 0, sizeof v->former);
     }
+    v->former_since = rule_off != RULE_FORMER_KEYS ? v->former_since : 0;
 }
 
 __typeof__(handoff_early_step) __real_handoff_early_step, __wrap_handoff_early_step;
