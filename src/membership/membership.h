@@ -90,6 +90,7 @@ enum membership_unfinished {
     UNFINISHED_RING,   /* the voters have not decided the change of its entry */
     UNFINISHED_QUORUM, /* it stays in the ring, because it may have the last copies of such keys */
     UNFINISHED_JOIN,   /* the same may hold for a node that has not joined yet */
+    UNFINISHED_WRITES, /* one of several replicas has not acknowledged its last writes */
 };
 enum membership_slow_change {
     SLOW_PEER,           /* ahead: its round trip */

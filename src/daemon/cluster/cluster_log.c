@@ -373,6 +373,10 @@ unfinished_log(const struct view *v, const struct membership_event *n)
         log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, the voters (%s) did not change "
                  "the ring; this node exits like a crash", voters_text(v, voters));
         return;
+    case UNFINISHED_WRITES:
+        log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, a replica did not acknowledge "
+                 "the last writes; this node exits like a crash");
+        break;
     case UNFINISHED_JOIN:
         log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, this node has not joined yet; "
                  "it exits like a crash");

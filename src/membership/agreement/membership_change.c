@@ -52,9 +52,6 @@ change_apply(struct membership *c, enum change_kind change, usec_t now)
             c->self.phase == PHASE_UP ? now + membership_scale(c, DEFEND_EVERY) : 0;
         membership_life_on(c, LIFE_ON_SERVE);
     }
-    if (change == CHANGE_TAKE_OVER && !c->anti_entropy->caught_up) {
-        membership_anti_entropy_request(c, REASON_EARLY_TAKEOVER, now);
-    }
     c->change->has_drained |= change == CHANGE_DRAINED;
 }
 

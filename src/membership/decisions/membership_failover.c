@@ -56,7 +56,8 @@ takeover_is_near(const struct membership *c)
 
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
         if (n->place == RING_SYNCING && n->info.weight > 0 &&
-            membership_find_live(c, n->info.id, &m) && m.info->ready == v->next_ring_id) {
+            membership_find_live(c, n->info.id, &m) && m.info->ready == v->next_ring_id &&
+            m.info->phase != PHASE_DRAINING) {
             return true;
         }
     }

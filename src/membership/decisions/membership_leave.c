@@ -445,6 +445,9 @@ leave_end(struct membership *c, usec_t now)
     } else if (c->life->stops_early && c->saved->has_records &&
                write_level_uses_quorum(c->settings)) {
         MEMBERSHIP_NOTE(c, MEMBERSHIP_UNFINISHED, .change = UNFINISHED_JOIN);
+    } else if (c->work.unacked > 0 && membership_replicas(c) > 2) {
+        /* No link may reach the replica that lacks them. It compares when it sees this death. */
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_UNFINISHED, .change = UNFINISHED_WRITES);
     } else {
         membership_swim_step(c, &(struct swim_event){ .kind = SWIM_LEAVE }, now);
     }

@@ -443,7 +443,9 @@ membership_anti_entropy_instruct(struct membership *c, struct view *v)
     v->has_handed_over = v->saved && c->saved->has_handed_over && !s->has_judged;
     v->was_away = s->was_away;
     v->has_missed = s->was_away || s->had_gap;
-    v->compare_round = s->compare_round;
+    /* A former primary that lacks the ring would leave out the keys that it is about to lose. */
+    v->compare_round =
+        v->waits && c->self.phase == PHASE_UP ? c->view->compare_round : s->compare_round;
     v->sure_until = s->sure_until;
     resync_instruct(c, v);
     invariants_check(c);

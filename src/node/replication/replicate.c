@@ -471,10 +471,20 @@ replicate_has_backlog(const struct worker *w)
     return false;
 }
 
+/* True if a node that has missed writes may be about to take over. Its report is queued even
+ * without a connection, so that the barrier before the takeover waits for it. */
+static bool
+gap_is_urgent(const struct link *l)
+{
+    const struct view_node *n = (l->gap & GAP_MISSED) && !l->is_gone ? peers_node_of(l) : NULL;
+
+    return n && !l->oldest && !n->serving && !view_node_is_out(n);
+}
+
 void
 replicate_report_gap(struct link *l)
 {
-    if (l->gap && l->state == LINK_UP && !l->copying && frame_open(l, 0)) {
+    if (l->gap && (l->state == LINK_UP || gap_is_urgent(l)) && !l->copying && frame_open(l, 0)) {
         replicate_flush(l);
     }
 }

@@ -77,7 +77,7 @@ size_t replicate_record_bytes(const struct record *r);
 /* Appends a record. Its value is in pinned unless that is NULL. Returns false if out of memory. */
 bool replicate_frame_put(struct request *frame, struct record *r, struct item *pinned);
 
-/* Reports missed updates, if any, on a connected link without waiting for the next write. */
+/* Reports missed updates, if any, without waiting for the next write. */
 void replicate_report_gap(struct link *l);
 /* Call after a ring change if the link's node serves. With unacknowledged missed updates, it may
  * now be the primary of writes that it lacks. This node then compares, and so offers them. */

@@ -724,7 +724,8 @@ host_start_control(struct host *h)
     struct addr seed[SITES_MAX];
     struct membership_out out = { 0 };
     const struct buf *former = &h->disk.facts;
-    bool is_old = h->protocol != 0 && rng_below(&h->rng, h->runs == 1 ? 3 : 6) == 0;
+    bool is_old =
+        h->protocol != 0 && (h->is_always_old || rng_below(&h->rng, h->runs == 1 ? 3 : 6) == 0);
     bool saves_votes = h->has_disk && !(is_old && h->may_be_old);
     struct membership_config config = {
         .settings = &h->settings,

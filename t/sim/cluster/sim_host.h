@@ -97,6 +97,7 @@ struct host {
     usec_t slow_period; /* not 0: instead, it stands still for that long in each such period */
     unsigned nsec_per_byte; /* the time that a worker needs for its input; 0: none */
     uint8_t protocol;  /* the level that some of its runs announce; 0: all have MEMBER_LEVEL */
+    bool is_always_old; /* all its runs do */
     bool may_be_old;   /* those runs lack voters, as release 0.1.0 does */
     bool may_stall;    /* live voters may be unable to talk until it gives up the votes */
     bool compresses;   /* its maintenance runs the compressor */

@@ -148,6 +148,29 @@ write_missed_in_barrier_reaches_new_primary(struct stage *s)
     stage_expect(s, 2, key, value);
 }
 
+/* The same, but the request to compare reaches the former primary before the new ring does. */
+static void
+request_to_compare_does_not_overtake_ring(struct stage *s)
+{
+    const char *key = return_begin(s);
+    struct site *site = &s->paths.site[1], was;
+
+    STAGE_UNTIL(s, stage_member(s, 2, 2)->serving);
+    was = *site;
+    site->datagram = datagram_drop;
+    stage_cut_tcp(s, 1, 0, true);
+    s->paths.path[2][1].no_tcp = true;
+    const char *value = write_miss(s, 1, 2, key);
+
+    s->paths.path[2][1].no_tcp = false;
+    stage_run(s, 20 * USEC_PER_MSEC);
+    tcp_break_between(&s->paths, 1, 0);
+    stage_cut_tcp(s, 1, 0, false);
+    site->datagram = was.datagram;
+    stage_await_sync(s);
+    stage_expect(s, 2, key, value);
+}
+
 /* A node has requested its takeover when it hears of a missed write. The voters agree before it has
  * repeated its resync, so it becomes the primary of keys that it has not copied. */
 static void
@@ -172,5 +195,6 @@ const struct scenario gap_scenarios[] = {
     { RULE_OTHER_LACKS, write_missed_in_barrier_reaches_new_primary },
     { RULE_GAP_IN_BARRIER, write_missed_in_barrier_reaches_new_primary },
     { RULE_UNCOPIED_PRIMARY, write_missed_before_takeover_reaches_new_primary },
+    { RULE_GAP_IN_BARRIER, request_to_compare_does_not_overtake_ring },
     { 0 },
 };

@@ -2,7 +2,9 @@
 #include "membership/repair/membership_anti_entropy.h"
 #include "membership/repair/membership_former_keys.h"
 #include "membership/repair/membership_stand_in.h"
+#include "node/peer/peers.h"
 #include "node/replication/invalidation.h"
+#include "node/replication/replicate.h"
 #include "node/replication/resync/handoff.h"
 #include "node/replication/resync/stand_in.h"
 #include <string.h>
@@ -17,10 +19,7 @@ rule_word(enum rule rule)
 #define REASON(name, nodes, text) #name,
 #include "membership/membership_reasons.def"
 #undef REASON
-        "STAND_IN",
-        "INVALIDATION",
-        "FORMER_KEYS",
-        "EARLY_WALK",
+        "STAND_IN", "INVALIDATION", "FORMER_KEYS", "EARLY_WALK", "QUEUED_GAP",
     };
 
     return word[rule];
@@ -131,4 +130,18 @@ __wrap_handoff_early_step(struct peers *p, handoff_select_fn *selects, usec_t no
 {
     return __real_handoff_early_step(p, selects && rule_applies(RULE_EARLY_WALK) ? selects : NULL,
                                      now);
+}
+
+__typeof__(replicate_report_gap) __real_replicate_report_gap, __wrap_replicate_report_gap;
+
+/* A node that acts as a release up to 0.4.0 lacks this rule too. */
+void
+__wrap_replicate_report_gap(struct link *l)
+{
+    const struct view *v = l->peers->worker->view;
+
+    if (l->state == LINK_UP || (l->gap != 0 && member_can(&v->node[v->self].info, CAN_PRIORITY) &&
+                                rule_applies(RULE_QUEUED_GAP))) {
+        __real_replicate_report_gap(l);
+    }
 }

@@ -13,6 +13,7 @@ enum rule {
     RULE_INVALIDATION, /* node/replication/invalidation.h */
     RULE_FORMER_KEYS,  /* membership/repair/membership_former_keys.h */
     RULE_EARLY_WALK,   /* node/replication/resync/handoff.h */
+    RULE_QUEUED_GAP,   /* replicate_report_gap() on a link that is down */
     RULES
 };
 

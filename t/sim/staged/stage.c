@@ -87,10 +87,16 @@ stage_prepare(struct stage *s, unsigned seeds, const char *options)
 void
 stage_start(struct stage *s, unsigned nodes, const char *options)
 {
+    stage_prepare(s, nodes, options);
+    stage_start_prepared(s, nodes);
+}
+
+void
+stage_start_prepared(struct stage *s, unsigned nodes)
+{
     enum rule off = rule_off;
 
     rule_off = RULES;
-    stage_prepare(s, nodes, options);
     for (unsigned i = 0; i < nodes; i++) {
         host_start(&s->host[i]);
         stage_run(s, 20 * USEC_PER_MSEC);

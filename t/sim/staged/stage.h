@@ -30,8 +30,10 @@ struct stage_call;
 /* Prepares all machines, and starts none. options: "name=value", separated by spaces. With
  * data_dir=disk they keep their records. The first `seeds` nodes are the seeds. */
 void stage_prepare(struct stage *s, unsigned seeds, const char *options);
-/* The same; then it starts so many nodes, which are the seeds, and waits until they are in sync.
- * Until then all rules are on, and their acts do not count. */
+/* Starts so many nodes, and waits until they are in sync. Until then all rules are on, and their
+ * acts do not count. */
+void stage_start_prepared(struct stage *s, unsigned nodes);
+/* Does both; all those nodes are seeds. */
 void stage_start(struct stage *s, unsigned nodes, const char *options);
 /* Blocks or opens the paths between two nodes, in both directions. */
 void stage_cut(struct stage *s, unsigned a, unsigned b, bool on);

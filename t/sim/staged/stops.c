@@ -25,7 +25,7 @@ stopping_node_offers_keys_of_crashed_successor(struct stage *s)
     usec_t usual = s->paths.path[4][0].delay;
 
     stage_write(s, 0, key, "kept");
-    output_delay(s, 4, 700 * USEC_PER_MSEC);
+    output_delay(s, 4, 200 * USEC_PER_MSEC);
     host_leave(&s->host[0], false);
     STAGE_UNTIL(s, stage_primary(s, 0, key) == 2);
     host_crash(&s->host[2], false);
@@ -64,12 +64,11 @@ stopping_node_offers_dropped_write(struct stage *s)
     stage_expect(s, 1, key, value);
 }
 
-/* A primary stops while the next one has no TCP. Only the third replica gets its last write. */
 static void
-next_primary_gets_write_that_it_never_acknowledged(struct stage *s)
+stop_while_node_1_has_no_tcp(struct stage *s, const char *owners)
 {
     stage_start(s, 3, "replicas=3 write_levels=a:=all");
-    const char *key = stage_key(s, 0, "", "012");
+    const char *key = stage_key(s, 0, "", owners);
 
     stage_write(s, 0, key, "old");
     stage_await_sync(s);
@@ -86,9 +85,24 @@ next_primary_gets_write_that_it_never_acknowledged(struct stage *s)
     stage_expect_copies(s, key, "new");
 }
 
+/* A primary stops while the next one has no TCP. Only the third replica gets its last write. */
+static void
+next_primary_gets_write_that_it_never_acknowledged(struct stage *s)
+{
+    stop_while_node_1_has_no_tcp(s, "012");
+}
+
+/* The same, but the third replica has no TCP. No data link can tell it to compare. */
+static void
+third_replica_gets_write_that_it_never_acknowledged(struct stage *s)
+{
+    stop_while_node_1_has_no_tcp(s, "021");
+}
+
 const struct scenario stop_scenarios[] = {
     { RULE_STOP_LAST_COPIES, stopping_node_offers_keys_of_crashed_successor },
     { RULE_STOP_DROPPED, stopping_node_offers_dropped_write },
     { RULE_STOP_UNACKED, next_primary_gets_write_that_it_never_acknowledged },
+    { RULE_STOP_FAILED, third_replica_gets_write_that_it_never_acknowledged },
     { 0 },
 };

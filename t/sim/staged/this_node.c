@@ -72,14 +72,21 @@ returned_node_gets_later_writes(struct stage *s)
     stage_expect_copies(s, key, "new");
 }
 
+enum primaries { PRIMARIES_NEW, PRIMARIES_OF_0_4_0 };
+
 /* Restarts node 2 without its records, and waits until it has read all keys of node 1. Those of
  * node 0 take about so many seconds more. Returns a key of node 1 with the value "old". */
 static const char *
-resync_begin(struct stage *s, unsigned seconds)
+resync_begin(struct stage *s, unsigned seconds, enum primaries release)
 {
     char filler[4000] = "";
 
-    stage_start(s, 3, "replicas=2 resync_rate=64k write_level=all write_levels=");
+    stage_prepare(s, 3, "replicas=2 resync_rate=64k write_level=all write_levels=");
+    for (unsigned i = 0; i < 2 && release == PRIMARIES_OF_0_4_0; i++) {
+        s->host[i].protocol = 4;
+        s->host[i].is_always_old = true;
+    }
+    stage_start_prepared(s, 3);
     const char *key = stage_key(s, 0, "", "21");
 
     memset(filler, 'f', sizeof filler - 1);
@@ -101,7 +108,7 @@ resync_begin(struct stage *s, unsigned seconds)
 static void
 node_paused_in_resync_gets_skipped_write(struct stage *s)
 {
-    const char *key = resync_begin(s, 1);
+    const char *key = resync_begin(s, 1, PRIMARIES_OF_0_4_0);
 
     host_stop(&s->host[2], true);
     inbound_block(s, 2, true);
@@ -117,7 +124,7 @@ node_paused_in_resync_gets_skipped_write(struct stage *s)
 static void
 node_declared_dead_in_resync_gets_skipped_write(struct stage *s)
 {
-    const char *key = resync_begin(s, 1);
+    const char *key = resync_begin(s, 1, PRIMARIES_OF_0_4_0);
 
     s->paths.path[0][2].rejects = s->paths.path[1][2].rejects = true;
     stage_isolate(s, 2, true);
@@ -129,12 +136,31 @@ node_declared_dead_in_resync_gets_skipped_write(struct stage *s)
     stage_expect(s, 2, key, "new");
 }
 
+/* The packets of a node get lost for a moment of its resync. It refutes a suspicion, and never
+ * hears that it was declared dead. The primary cannot connect to it to report a skipped write. */
+static void
+node_unaware_of_its_death_gets_skipped_write(struct stage *s)
+{
+    const char *key = resync_begin(s, 2, PRIMARIES_NEW);
+
+    s->paths.path[2][0].blocks = s->paths.path[2][1].blocks = 1;
+    inbound_block(s, 2, true);
+    STAGE_UNTIL(s, stage_member(s, 1, 2)->state == MEMBER_DEAD);
+    stage_write(s, 1, key, "new");
+    s->paths.path[2][0].blocks = s->paths.path[2][1].blocks = 0;
+    stage_run(s, 3 * USEC_PER_SEC);
+    stage_expect(s, 2, key, "new");
+    inbound_block(s, 2, false);
+    stage_await_sync(s);
+    stage_expect_copies(s, key, "new");
+}
+
 /* No node can connect to one that resyncs, so it counts as dead. Its links fail again just as it
  * returns. A write skips it before the primary has the news, and no report can follow. */
 static void
 node_that_was_unreachable_gets_skipped_write(struct stage *s)
 {
-    const char *key = resync_begin(s, 5);
+    const char *key = resync_begin(s, 5, PRIMARIES_OF_0_4_0);
 
     inbound_block(s, 2, true);
     STAGE_UNTIL(s, view_node_is_unreachable(stage_member(s, 0, 2)));
@@ -237,5 +263,6 @@ const struct scenario this_node_scenarios[] = {
     { RULE_RESYNC_SHORT, resyncing_node_copies_keys_of_failed_drain },
     { RULE_UNCOPIED_PRIMARY, primary_gets_keys_after_failed_drain },
     { RULE_UNCOPIED_REPLICA, replica_copies_keys_after_failed_drain },
+    { RULE_QUEUED_GAP, node_unaware_of_its_death_gets_skipped_write },
     { 0 },
 };
