@@ -64,11 +64,12 @@ stopping_node_offers_dropped_write(struct stage *s)
     stage_expect(s, 1, key, value);
 }
 
+/* A primary stops while the third replica has no TCP. No data link can tell it to compare. */
 static void
-stop_while_node_1_has_no_tcp(struct stage *s, const char *owners)
+third_replica_gets_write_that_it_never_acknowledged(struct stage *s)
 {
     stage_start(s, 3, "replicas=3 write_levels=a:=all");
-    const char *key = stage_key(s, 0, "", owners);
+    const char *key = stage_key(s, 0, "", "021");
 
     stage_write(s, 0, key, "old");
     stage_await_sync(s);
@@ -85,24 +86,40 @@ stop_while_node_1_has_no_tcp(struct stage *s, const char *owners)
     stage_expect_copies(s, key, "new");
 }
 
-/* A primary stops while the next one has no TCP. Only the third replica gets its last write. */
-static void
-next_primary_gets_write_that_it_never_acknowledged(struct stage *s)
+static bool
+node_is_ready(const struct stage *s, unsigned node)
 {
-    stop_while_node_1_has_no_tcp(s, "012");
+    return stage_member(s, node, 0)->place == RING_LEAVING && !stage_view(s, node)->lacks;
 }
 
-/* The same, but the third replica has no TCP. No data link can tell it to compare. */
+/* A primary drains, and the next one loses TCP after it has copied its new keys. Only the new
+ * replica gets the last write. */
 static void
-third_replica_gets_write_that_it_never_acknowledged(struct stage *s)
+next_primary_gets_last_write_of_drain(struct stage *s)
 {
-    stop_while_node_1_has_no_tcp(s, "021");
+    stage_start(s, 3, "replicas=2 write_levels=a:=all");
+    const char *key = stage_key(s, 0, "", "01");
+
+    stage_write(s, 0, key, "old");
+    stage_await_sync(s);
+    s->paths.path[1][0].delay = s->paths.path[2][0].delay = 10 * USEC_PER_MSEC;
+    host_leave(&s->host[0], true);
+    STAGE_UNTIL(s, node_is_ready(s, 1) && node_is_ready(s, 2));
+    stage_cut_tcp(s, 0, 1, true);
+    stage_cut_tcp(s, 2, 1, true);
+    stage_write(s, 0, key, "new");
+    STAGE_UNTIL(s, !s->host[0].running);
+    tcp_break_between(&s->paths, 2, 1);
+    stage_cut_tcp(s, 2, 1, false);
+    stage_await_sync(s);
+    stage_expect(s, 2, key, "new");
+    stage_expect_copies(s, key, "new");
 }
 
 const struct scenario stop_scenarios[] = {
     { RULE_STOP_LAST_COPIES, stopping_node_offers_keys_of_crashed_successor },
     { RULE_STOP_DROPPED, stopping_node_offers_dropped_write },
-    { RULE_STOP_UNACKED, next_primary_gets_write_that_it_never_acknowledged },
+    { RULE_STOP_UNACKED, next_primary_gets_last_write_of_drain },
     { RULE_STOP_FAILED, third_replica_gets_write_that_it_never_acknowledged },
     { 0 },
 };
