@@ -70,7 +70,8 @@ static bool
 rule_judge(const struct options *o, enum rule rule)
 {
     static const struct scenario *const lists[] = {
-        this_node_scenarios, gap_scenarios, other_node_scenarios, stop_scenarios, removal_scenarios,
+        this_node_scenarios, gap_scenarios,     other_node_scenarios,
+        stop_scenarios,      removal_scenarios, merge_scenarios,
     };
     unsigned count = 0, good = 0;
 

@@ -44,11 +44,22 @@ reason_below(enum membership_reason reason)
                                                : MEMBERSHIP_REASONS;
 }
 
+/* True if the node acts as release 0.1.0, which does not notice such an entry of another node. */
+static bool
+release_lacks(const struct membership *c, enum membership_reason reason)
+{
+    return !member_can(&c->self, CAN_OFFERS) &&
+           (reason == REASON_MERGE || reason == REASON_OTHER_UNCOPIED);
+}
+
 extern __typeof__(membership_anti_entropy_request) rules_real_request; /* weak_request.c */
 
 void
 membership_anti_entropy_request(struct membership *c, enum membership_reason reason, usec_t now)
 {
+    if (release_lacks(c, reason)) {
+        return;
+    }
     reason = rule_applies((enum rule)reason) ? reason : reason_below(reason);
     if (reason != MEMBERSHIP_REASONS) {
         rules_real_request(c, reason, now);

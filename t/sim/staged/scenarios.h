@@ -17,3 +17,4 @@ extern const struct scenario gap_scenarios[];
 extern const struct scenario other_node_scenarios[];
 extern const struct scenario stop_scenarios[];
 extern const struct scenario removal_scenarios[];
+extern const struct scenario merge_scenarios[];
