@@ -301,26 +301,38 @@ entry_find(const struct removals_bucket *b, uint64_t hash)
     return i;
 }
 
-static unsigned
-entry_lowest(const struct removals_bucket *b)
+/* Returns the version of the last change with a known time. A touch counts as one: in a filter, it
+ * would extend the doubt on all keys of that filter up to its time. */
+static uint64_t
+change_version(uint64_t version, uint16_t touches)
 {
-    unsigned lowest = 0;
+    return touches == 0 || touches >= TOUCH_RANK_BY_AGE
+               ? version
+               : store_version_of_time(touch_latest(version, touches));
+}
 
-    for (unsigned i = 1; i < EXACT; i++) {
-        lowest = b->version[i] < b->version[lowest] ? i : lowest;
+/* Finds the entry with the earliest change, and returns the version of that. */
+static uint64_t
+entry_earliest(const struct removals_bucket *b, unsigned *ret_index)
+{
+    uint64_t earliest = UINT64_MAX;
+
+    for (unsigned i = 0; i < EXACT; i++) {
+        uint64_t version = change_version(b->version[i], b->touches[i]);
+
+        *ret_index = version < earliest ? i : *ret_index;
+        earliest = version < earliest ? version : earliest;
     }
-    return lowest;
+    return earliest;
 }
 
 /* Returns a version that is not below the time of the key's last touch. */
 static uint64_t
 touch_version(const struct removal_note *key, uint64_t now)
 {
-    usec_t latest = touch_latest(key->version, key->touches);
+    uint64_t version = change_version(key->version, key->touches);
 
-    return key->touches < TOUCH_RANK_BY_AGE && latest < store_time_of(now)
-               ? store_version_of_time(latest)
-               : now;
+    return key->touches < TOUCH_RANK_BY_AGE && version < now ? version : now;
 }
 
 static void
@@ -344,8 +356,8 @@ entries_add(struct removals *r, struct removals_bucket *b, const struct removal_
         entry_set(b, b->count++, key);
         return;
     }
-    i = entry_lowest(b);
-    if (b->version[i] < key->version) {
+    i = 0;
+    if (entry_earliest(b, &i) < change_version(key->version, key->touches)) {
         out = entry_get(b, i);
         entry_set(b, i, key);
     }
@@ -469,7 +481,7 @@ removals_find(struct removals *r, struct slice key, uint64_t hash)
     if (i < b->count) {
         m.exact = entry_get(b, i);
     }
-    m.exact_above = b->count == EXACT ? b->version[entry_lowest(b)] : 0;
+    m.exact_above = b->count == EXACT ? entry_earliest(b, &i) : 0;
     m.own = filters_match(r, b, SET_OWN, &word);
     m.learned = filters_match(r, b, SET_LEARNED, &word);
     if (pools_digest_at_one(pools, key) != b->digest) {

@@ -4,8 +4,8 @@
  * A node that was away may bring a record that was overwritten or deleted meanwhile.  This table
  * recognizes such a record after the newer one has expired or was evicted.
  *
- * A key belongs to one bucket.  The bucket keeps its 32 highest versions exactly, with their key
- * hashes.  Lower ones move into Bloom filters, which know only their highest version and can match
+ * A key belongs to one bucket.  The bucket keeps its 32 latest changes exactly, with their key
+ * hashes.  Earlier ones move into Bloom filters, which know only their highest version and can match
  * other keys: a match is a doubt, not a proof.  A full filter is followed by a new one.  The third
  * and older ones are merged, so that doubts increase gradually and only for older versions.  What
  * other nodes have removed has filters of its own.

@@ -332,7 +332,7 @@ Test(removals, old_touch_casts_doubt_only_on_absences_that_began_before_it)
 
     engine_pass(&e, 50);
     cr_assert(store_do_without(e.ctx, &r));
-    remove_many(&e, "later", 20000, written + 1); /* they move its note into a filter */
+    remove_many(&e, "later", 20000, written + 12 * SECOND); /* they move its note into a filter */
     r.touches = 0;
     r.as_of = written + 10 * SECOND;
     cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_PURGED);
@@ -345,6 +345,24 @@ Test(removals, old_touch_casts_doubt_only_on_absences_that_began_before_it)
     r.touches = 0;
     r.as_of = written + 20 * SECOND;
     cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_PURGED, "its rank tells no time");
+    engine_fini(&e);
+}
+
+/* A replica that lacks the value notes the touch. The primary later returns with that value. */
+Test(removals, recent_touch_of_an_old_value_casts_no_doubt_on_that_value)
+{
+    struct engine e;
+
+    begin(&e, 32);
+    struct store_record r = { .key = SLICE("k"), .version = now(&e), .touches = 40 };
+
+    remove_many(&e, "later", 20000, r.version + SECOND);
+    engine_pass(&e, 50);
+    cr_assert(store_do_without(e.ctx, &r));
+    r.as_of = r.version + 20 * SECOND;
+    cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_MISSING);
+    r.touches = 0;
+    cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_PURGED, "it has missed the touch");
     engine_fini(&e);
 }
 
