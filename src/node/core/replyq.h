@@ -70,6 +70,9 @@ struct replyq_segment *replyq_fill_partial(struct replyq *q, struct replyq_pool 
                                            struct replyq_segment *slot, struct slice front,
                                            struct slice back);
 
+/* True if a reply after this reserved one has been filled. */
+bool replyq_is_overtaken(const struct replyq_segment *slot);
+
 /* Attaches a block of n bytes to a reserved reply, for the caller's use. Returns NULL if out of
  * memory. The caller must take the note before it fills the reply. */
 struct replyq_block *replyq_add_note(struct replyq *q, struct replyq_pool *p,

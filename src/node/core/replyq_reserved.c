@@ -286,6 +286,15 @@ replyq_add_note(struct replyq *q, struct replyq_pool *p, struct replyq_segment *
     return slot->u.bytes.block;
 }
 
+bool
+replyq_is_overtaken(const struct replyq_segment *slot)
+{
+    while (slot != NULL && slot->kind == SEG_RESERVED) {
+        slot = slot->next;
+    }
+    return slot != NULL;
+}
+
 const struct replyq_block *
 replyq_find_note(const struct replyq_segment *slot)
 {

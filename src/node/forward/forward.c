@@ -302,7 +302,7 @@ forward_fail(struct request *r, enum reply_code why)
     if (d && r->held != 0) {
         forward_pull_fail_all(r, why);
     }
-    forward_pull_rewind(r);
+    forward_pull_rewind(r, false);
     joiners_fail(r, why);
     for (unsigned i = 0; i < r->count && d; i++) {
         if ((r->begun >> i & 1) != 0 && r->slot[i]) {

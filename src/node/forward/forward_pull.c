@@ -140,15 +140,16 @@ forward_pull_received(struct request *r, unsigned i, size_t n, bool last)
 }
 
 void
-forward_pull_rewind(struct request *r)
+forward_pull_rewind(struct request *r, bool for_retry)
 {
     struct client *d = r->deferred.client;
 
     for (uint64_t rest = d ? r->begun & ~r->held : 0; rest != 0; rest &= rest - 1) {
         unsigned i = (unsigned)__builtin_ctzll(rest);
 
-        if (r->slot[i] && !replyq_find_note(r->slot[i])) {
-            continue; /* a part of its value is queued */
+        if (r->slot[i] &&
+            (!replyq_find_note(r->slot[i]) || (for_retry && replyq_is_overtaken(r->slot[i])))) {
+            continue; /* a part of its value is queued, or a retry could see a later write */
         }
         replyq_free_note(&d->out, &d->worker->replyq,
                          r->slot[i] ? replyq_take_note(r->slot[i]) : NULL);

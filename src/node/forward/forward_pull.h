@@ -28,7 +28,7 @@ void forward_pull_share(const struct request *r, unsigned i, struct request *j);
 void forward_pull_received(struct request *r, unsigned i, size_t n, bool last);
 /* Forgets the replies whose first chunk is missing and not held, so that their commands can be
  * retried or fail. Call it when r has left its link. */
-void forward_pull_rewind(struct request *r);
+void forward_pull_rewind(struct request *r, bool for_retry);
 /* Releases the held value of the i-th reply, and fails the reply with why. Closes the client if it
  * has a part of the value. RPL_NOTHING: the client is closing anyway. */
 void forward_pull_fail(struct request *r, unsigned i, enum reply_code why);

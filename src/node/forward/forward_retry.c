@@ -63,7 +63,7 @@ forward_retry_start(struct request *r, usec_t at)
         joiners->kind = REQUEST_COMMANDS;
         forward_retry_start(joiners, at);
     }
-    forward_pull_rewind(r);
+    forward_pull_rewind(r, true);
     if (!request_may_retry(r, p->worker->now)) {
         forward_fail(r, RPL_PEER_DOWN);
         return;

@@ -666,6 +666,34 @@ Test(forward, failure_before_the_first_chunk_of_a_value_keeps_the_client)
     }
 }
 
+Test(forward, get_without_its_value_is_not_retried_behind_a_later_write)
+{
+    enum { LONG = PEER_INLINE_MAX + 1 };
+    static char set[LONG + 100];
+    const struct request *r;
+
+    begin(NULL);
+    snprintf(set, sizeof set, "set %s 0 0 %d\r\n%*d\r\n", near, LONG, LONG, 7);
+    ring_settle();
+    says(set, "STORED\r\n");
+    m.held[0][1] = true;
+    says(keyed("get %n\r\nset %n 0 0 5\r\nlater\r\n"), "");
+    m.held[0][1] = false;
+    m.piece = 16;
+    for (r = m.wire[0][1].link->first; r->begun == 0 || r->missing > 1 || r->next;) {
+        cr_assert(mesh_step(&m));
+    }
+    cr_assert(not(replyq_find_note(r->slot[0]) == NULL), "no chunk has come");
+    m.piece = 0;
+    mesh_break(&m, 0, 1);
+    for (int i = 0; i < 40; i++) {
+        mesh_wait(&m, 30 * USEC_PER_MSEC);
+    }
+    cr_assert(buf_add(&d.got, "", 1));
+    cr_expect(eq(str, d.got.ptr, "END\r\nSTORED\r\n"));
+    end();
+}
+
 /* What was not sent yet is sent by the next connection, in the order in which it was asked. */
 Test(forward, a_broken_connection_keeps_the_order)
 {
