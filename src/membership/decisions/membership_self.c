@@ -211,13 +211,14 @@ entry_is_disputed(const struct membership *c, const struct ring_entry *own, usec
 }
 
 /* True if the voters' ring has replaced a draft, and still has the entry of the run whose records
- * this node has resumed. No failover has happened then, so they are still the latest. */
+ * this node has resumed. They are still the latest, unless the draft deposed it in a pause. */
 static bool
-entry_is_resumed(const struct membership *c, const struct ring_entry *own)
+entry_is_resumed(const struct membership *c, const struct ring_entry *own, usec_t now)
 {
     const struct ring_entry *was = ring_entries_find(c->saved->rings.used, c->self.id);
 
-    return c->restore->has_resumed && own && own->state == RING_UP && own->run == was->run;
+    return c->restore->has_resumed && now > c->life->slept_until && own && own->state == RING_UP &&
+           own->run == was->run;
 }
 
 /* Keeps this node's entry correct. Resyncs if other nodes have removed or deposed it, since they
@@ -232,7 +233,7 @@ keep_step(struct membership *c, usec_t now)
         return;
     }
     if (c->self.weight > 0 && !serving && !entry_is_disputed(c, own, now) &&
-        !entry_is_resumed(c, own) && (!own || own->run <= c->self.nonce)) {
+        !entry_is_resumed(c, own, now) && (!own || own->run <= c->self.nonce)) {
         entry_resync(c, now);
     } else if (membership_is_due(c, c->change->defend_next, now)) {
         entry_serve(c, now);
