@@ -41,7 +41,7 @@ void view_quorum_differ(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v,
                         const struct view *before);
 /* Adds the groups with keys that this node serves, although the current ring names other owners. */
 void view_quorum_add_borrowed(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v);
-/* Adds the groups whose primary is another node than in `before`, or has another ring entry. */
+/* Adds the groups with another primary than in `before`, or with another ring entry of it. */
 void view_quorum_add_new_primaries(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v,
                                    const struct view *before);
 /* Removes the groups in which this node owns every key, by one of the two rings. */

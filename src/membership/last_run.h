@@ -27,4 +27,4 @@ struct last_run_files {
 
 /* Call before the first membership_tick(). Returns true if the node resumes from its data
  * directory. */
-bool last_run_resume(struct membership *c, const struct last_run_files *files, usec_t now);
+bool membership_resume(struct membership *c, const struct last_run_files *files, usec_t now);

@@ -437,7 +437,7 @@ cluster_io_resume(struct cluster_io *g, const struct last_run_files *files)
     usec_t now = clock_now();
 
     assert(g->workers == NULL);
-    bool has_disk = last_run_resume(g->membership, files, now);
+    bool has_disk = membership_resume(g->membership, files, now);
     usec_t wait = has_disk ? membership_restore_wait(g->membership, now) : 0;
 
     cluster_io_recall(g, files->disk.ring);

@@ -67,7 +67,7 @@ void cluster_io_write_ports(const struct cluster_io *g, FILE *out);
 void cluster_io_recovers(struct cluster_io *g);
 /* See membership_saved_whole_at().  Returns 0 if g is NULL. */
 usec_t cluster_io_was_whole_at(const struct cluster_io *g, struct slice saved_ring);
-/* See last_run_resume().  Call before cluster_io_start(). */
+/* See membership_resume().  Call before cluster_io_start(). */
 bool cluster_io_resume(struct cluster_io *g, const struct last_run_files *files);
 /* Starts gossip.  Stores workers, which receive views and incoming data links. */
 void cluster_io_start(struct cluster_io *g, struct worker_threads *workers);

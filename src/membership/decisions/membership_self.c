@@ -210,8 +210,8 @@ entry_is_disputed(const struct membership *c, const struct ring_entry *own, usec
            now > c->life->slept_until && now >= c->majority->skips_until;
 }
 
-/* True if the voters' ring has replaced a draft, and still has the entry of the run whose records
- * this node has resumed. They are still the latest, unless the draft deposed it in a pause. */
+/* True if the voters' ring has replaced a draft, and still has the entry of the run that this node
+ * has resumed. Its records are still the latest, unless the draft deposed it in a pause. */
 static bool
 entry_is_resumed(const struct membership *c, const struct ring_entry *own, usec_t now)
 {

@@ -113,7 +113,7 @@ membership_has_memfile(struct membership *c, usec_t until, struct slice saved_ri
 }
 
 bool
-last_run_resume(struct membership *c, const struct last_run_files *files, usec_t now)
+membership_resume(struct membership *c, const struct last_run_files *files, usec_t now)
 {
     /* Also without records: the other nodes wait for all previous members. */
     bool has_disk = files->disk.until != 0 || files->disk.ring.len > 0;

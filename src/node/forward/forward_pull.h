@@ -26,7 +26,7 @@ void forward_pull_drop_late(struct link *l, const struct peer_frame *f, struct s
 void forward_pull_share(const struct request *r, unsigned i, struct request *j);
 /* Accounts for a chunk of a value. Queues the text before the first one. */
 void forward_pull_received(struct request *r, unsigned i, size_t n, bool last);
-/* Forgets the replies whose first chunk is missing and not held, so that their commands can be
+/* Forgets the replies that lack their first chunk and are not held, so that their commands can be
  * retried or fail. Call it when r has left its link. */
 void forward_pull_rewind(struct request *r, bool for_retry);
 /* Releases the held value of the i-th reply, and fails the reply with why. Closes the client if it

@@ -5,10 +5,10 @@
  * recognizes such a record after the newer one has expired or was evicted.
  *
  * A key belongs to one bucket.  The bucket keeps its 32 latest changes exactly, with their key
- * hashes.  Earlier ones move into Bloom filters, which know only their highest version and can match
- * other keys: a match is a doubt, not a proof.  A full filter is followed by a new one.  The third
- * and older ones are merged, so that doubts increase gradually and only for older versions.  What
- * other nodes have removed has filters of its own.
+ * hashes.  Earlier ones move into Bloom filters, which know only their highest version and can
+ * match other keys: a match is a doubt, not a proof.  A full filter is followed by a new one.  The
+ * third and older ones are merged, so that doubts increase gradually and only for older versions.
+ * What other nodes have removed has filters of its own.
  *
  * Where keys at level one are mixed with others, their evictions must not cast doubt on those. So a
  * third, strict set of filters gets all keys that are not known to be at level one. A key above

@@ -764,7 +764,7 @@ host_start_control(struct host *h)
         .votes = slice_of(h->disk.votes.ptr, h->disk.votes.len),
     };
 
-    (void)last_run_resume(h->control, &files, host_now(h));
+    (void)membership_resume(h->control, &files, host_now(h));
     membership_tick(h->control, host_now(h), &out);
     host_obey(h, &out);
     for (unsigned i = 0; i < h->seeds; i++) {

@@ -28,7 +28,7 @@ bucket_of(const char *key)
     return (uint32_t)store_hash(slice_of(key, strlen(key))) >> 24;
 }
 
-/* Writes keys of that primary whose notes will push the key's note into a filter when they expire.
+/* Writes keys of that primary. When they expire, their notes push the key's note into a filter.
  * Some thousand keys of any other names would do the same. */
 static void
 neighbours_write(struct stage *s, unsigned primary, const char *key, unsigned ttl)

@@ -345,7 +345,7 @@ stage_stored(const struct stage *s, unsigned node, const char *key)
 {
     const char *value = NULL;
 
-    stage_need(s, s->host[node].running, "the node whose store is read runs");
+    stage_need(s, s->host[node].running, "a running node, to read its store");
     store_show(s->host[node].upkeep_ctx, store_hash(text_slice(key)), STORE_ANY, record_take,
                (void *)&value);
     return value;

@@ -48,7 +48,7 @@ const struct view *stage_view(const struct stage *s, unsigned at);
 const struct view_node *stage_member(const struct stage *s, unsigned at, unsigned node);
 /* Returns a key's primary as the node `at` sees it, or STAGE_NODES_MAX. */
 unsigned stage_primary(const struct stage *s, unsigned at, const char *key);
-/* Returns a new key whose first owners, as the node `at` sees them, are these digits in this
+/* Returns a new key. Its first owners, as the node `at` sees them, are these digits in this
  * order. Its future owners follow the current ones. */
 const char *stage_key(struct stage *s, unsigned at, const char *prefix, const char *owners);
 
