@@ -284,6 +284,19 @@ __wrap_store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash,
 
 /* -- records ----------------------------------------------------------------------------------- */
 
+/* Notes if a cluster's older record has replaced a write from the node's lone life, or its absence
+ * after a delete or an expiry (store/replica/lone_life.c). */
+static void
+lone_write_yield(struct run *r, const struct host *h, const struct store_record *record)
+{
+    unsigned key = key_number(record->key);
+    uint64_t applied = *key_probe_applied(r, h->index, key);
+
+    if (record->version < applied && applied <= h->node->store->lone_until) {
+        r->applied_at[h->index * r->plan.keys + key] = HISTORY_NEVER;
+    }
+}
+
 void
 key_probe_merged(struct store_ctx *c, const struct store_record *record, enum store_merged end)
 {
@@ -291,6 +304,9 @@ key_probe_merged(struct store_ctx *c, const struct store_record *record, enum st
 
     if (h && (end == STORE_MERGED || end == STORE_REFUSED)) {
         key_probe_apply(run_current, h->index, record->key, record->version);
+    }
+    if (h && end == STORE_MERGED) {
+        lone_write_yield(run_current, h, record);
     }
     if (end == STORE_REFUSED) {
         key_probe_evicted(c, record->key, record->version);

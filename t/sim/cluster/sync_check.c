@@ -99,6 +99,9 @@ primary_has_had(const struct run *r, const struct host *primary, const struct op
     uint64_t applied = *key_probe_applied(r, primary->index, w->key);
     usec_t got_at = r->applied_at[primary->index * r->plan.keys + w->key];
 
+    if (got_at == HISTORY_NEVER) {
+        return false; /* it was alone then, and the cluster's value has replaced its own */
+    }
     return (applied == w->version && got_at < r->world.now - WRITE_AGE) ||
            (applied > w->version &&
             (((w->held_by >> primary->index & 1) != 0 &&
