@@ -336,6 +336,27 @@ look_at_stop(struct run *r, const struct host *h)
     }
 }
 
+/* A delete has no timeout while its link is congested (node/forward/overload.h), so its time counts
+ * from the end of that. */
+static void
+look_at_user(struct run *r, struct user *u, usec_t patience)
+{
+    usec_t now = r->world.now, since = user_waits_since(u);
+
+    if (since == 0) {
+        return;
+    }
+    uint32_t number = u->ask[u->first].first;
+
+    if (r->history.op[number].kind == REQ_DELETE && host_has_congested_link(u->via)) {
+        u->kept_at = now;
+    }
+    if (now - since > patience && !exempts(EXEMPT_DELETE_KEPT, now - u->kept_at <= patience)) {
+        sim_fail(&r->world, "client %u: node %u has not replied to operation %u for %.3f s",
+                 u->index, u->at, number, (double)(now - since) / 1e6);
+    }
+}
+
 void
 run_on_look(void *arg)
 {
@@ -371,14 +392,7 @@ run_on_look(void *arg)
     patience *= r->plan.flushes ? FLUSH_TRIPS : 1;
     patience += r->plan.prefixes ? WALK_PATIENCE : 0;
     for (unsigned i = 0; r->talking && i < r->plan.users; i++) {
-        usec_t since = user_waits_since(&r->user[i]);
-
-        if (since > 0 && now - since > patience) {
-            const struct user *u = &r->user[i];
-
-            sim_fail(&r->world, "client %u: node %u has not replied to operation %u for %.3f s", i,
-                     u->at, u->ask[u->first].first, (double)(now - since) / 1e6);
-        }
+        look_at_user(r, &r->user[i], patience);
     }
 }
 

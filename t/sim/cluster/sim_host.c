@@ -980,6 +980,17 @@ host_metric(struct host *h, enum metric id)
     return sum.value[id];
 }
 
+bool
+host_has_congested_link(const struct host *h)
+{
+    for (const struct conn *c = h->conns; c; c = c->next) {
+        if (c->link && link_is_congested(c->link)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *
 host_bounds(struct host *h)
 {

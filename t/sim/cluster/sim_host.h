@@ -169,6 +169,8 @@ node_id host_id(unsigned index);
 /* Identifies the current run of its process. */
 uint64_t host_nonce(const struct host *h);
 int64_t host_metric(struct host *h, enum metric id);
+/* True if a link of the node is congested: link_is_congested(). */
+bool host_has_congested_link(const struct host *h);
 /* Checks the queue limits. Returns a description of a violation, or NULL. */
 const char *host_bounds(struct host *h);
 /* Describes a resource still allocated after all clients have left, or returns NULL. */
