@@ -52,7 +52,8 @@ later_writes_are_lost(const struct view *v, const struct view *saved)
         if (was->serving && was->info.weight > 0 &&
             (!n || n->info.first_run > was->info.nonce ||
              (n->state >= MEMBER_DEAD && (!n->in_next || n->info.first_run == 0)))) {
-            return saved->replicas > 1; /* else no node takes the keys of an absent one */
+            /* With one replica, no node takes the keys of an absent one that has its entry. */
+            return saved->replicas > 1 || saved->self == VIEW_NO_NODE;
         }
     }
     return false;

@@ -366,6 +366,29 @@ Test(membership_stopped, node_that_stops_during_its_resync_counts_on_no_successo
     cr_expect(zero(uint, successors_count()));
 }
 
+Test(membership_stopped, node_with_one_replica_keeps_the_keys_of_a_dead_successor)
+{
+    for (int loses = 0; loses < 2; loses++) {
+        cluster_with_disks(4, "1", "all", false);
+        for (int i = 0; i < 4; i++) {
+            set(i, "remove_dead_after", "0");
+        }
+        stop(3);
+        pass(10 * SEC);
+        stop_cleanly(0, false);
+        if (loses) { /* it may have overwritten the keys that it got */
+            stop(1);
+            world.node[1].facts.len = world.node[1].votes.len = 0;
+            start_with_all_seeds(1);
+            pass(5 * SEC);
+        }
+        cr_expect(zero(uint, successors_count()));
+        cr_expect(eq(int, world.node[0].view->lacks_later_writes, loses));
+        teardown();
+        setup();
+    }
+}
+
 /* -- fallbacks --------------------------------------------------------------------------------- */
 
 /* Starts nodes 3 to 1, and returns whether node 1 is to drop the records that it alone has. */
