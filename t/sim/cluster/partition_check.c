@@ -395,6 +395,28 @@ op_is_in_doubt(const struct history *h, const struct operation *o)
              exempts(EXEMPT_LAST_LIKE_A_REMOVAL, op_is_like_a_removal(h, o))));
 }
 
+/* True if a node has deleted the key after w, in place of a set that another had executed without a
+ * reply. See retry_invalidate() in node/command/exec_owned.c. */
+static bool
+retry_has_deleted(const struct history *h, const struct operation *w)
+{
+    const struct key_log *log = &h->key[w->key].log;
+
+    for (uint32_t i = h->key_first[w->key]; i; i = h->key_next[i]) {
+        const struct operation *o = &h->op[i];
+
+        for (size_t k = 0; o->kind == REQ_SET && o->done == DONE_UNKNOWN && k < log->count; k++) {
+            const struct key_event *e = &log->event[k];
+
+            if (e->kind == KEY_DELETED && e->version > w->version && e->at > o->began &&
+                e->at < o->began + LATE_MAX && o->executed > 0 && e->host != o->executor) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* The write whose value the final read r should have found, or 0. */
 static uint32_t
 read_lacks(const struct history *h, const struct operation *r)
@@ -409,7 +431,7 @@ read_lacks(const struct history *h, const struct operation *r)
 
         if (op_changed(o) && o->kind != REQ_DELETE && !op_may_be_removed(h, o) &&
             !exempts(EXEMPT_LAST_GONE, op_is_gone(h, o, r)) && !op_is_outdated(h, o) &&
-            !op_is_in_doubt(h, o) &&
+            !op_is_in_doubt(h, o) && !exempts(EXEMPT_LAST_UNSURE, retry_has_deleted(h, o)) &&
             !exempts(EXEMPT_LAST_EVICTED,
                      key_log_was_evicted(&h->key[r->key].log, o->version, o->began, r->ended))) {
             found = i;
