@@ -120,6 +120,49 @@ def memory_file_after_all_nodes_were_down() -> None:
         tap.ok("discarding the items of the memory file" in c.node(AWAY).stderr(), "it says so")
 
 
+def crash_keeps(c: Machines, index: int, values: dict) -> None:
+    """The node has the only copy of some of the values."""
+    c.synced()
+    last = store(c.node(index), records(b"last", 50))  # with fsync=always, the log is then written
+    c.kill(index)
+    c.restart(index)
+    c.until(lambda: all(read(node, last) == last for node in c.running()), "the node serves again")
+    c.expect(values, "no key misses after a crash")
+
+
+def keys_that_had_moved_away() -> None:
+    """The log has their removal, and then the same versions again."""
+    def snapshots():
+        with c.conn(0) as conn:
+            return int(conn.stats(b"persist")["snapshots"])
+
+    with Machines(1, disks=True, replicas=1, fsync="always") as c:
+        c.synced()
+        values, before = store(c.node(0), records(b"key")), snapshots()
+        c.add()
+        c.synced()
+        c.until(lambda: snapshots() > before, "a snapshot follows the handoff")
+        c.leave(1)
+        crash_keeps(c, 0, values)
+
+
+def keys_that_were_touched_before_they_arrived() -> None:
+    """A joining node gets a touch without its value."""
+    def touches_until_joined():
+        with c.conn(0) as conn:
+            conn.send(b"".join(b"touch %s 900\r\n" % key for key in values))
+            replies = {conn.line() for _ in values}
+        return replies == {b"TOUCHED\r\n"} and c.agreed(c.running(), 2)
+
+    with Machines(1, disks=True, replicas=1, fsync="always", resync_rate="64k") as c:
+        c.synced()
+        values = store(c.node(0), records(b"key", value=b"v" * 500))
+        c.add()
+        c.until(touches_until_joined, "the node joins")
+        crash_keeps(c, 1, values)
+
+
 if __name__ == "__main__":
     run([pause, cut, restart_with_data_dir, restart_with_memory_file,
-         memory_file_after_all_nodes_were_down], sys.argv[1:])
+         memory_file_after_all_nodes_were_down, keys_that_had_moved_away,
+         keys_that_were_touched_before_they_arrived], sys.argv[1:])

@@ -254,10 +254,9 @@ snapshots_renew(struct snapshot_thread *all, bool last)
         all->config.dir->compresses = !all->config.dir->compresses;
         all->is_mixed = true;
     }
-    if (snapshots_have_old_dates(all) || all->is_mixed || !wal_writer_is_complete(wal_writer)) {
-        /* The segment before a snapshot stays.  Recovery reads it for records that have expired. */
-        (void)wal_thread_rotate(all->config.writer, &lacks);
-    }
+    /* Recovery reads the segment before a snapshot for removals, so that one is kept short. Older
+     * removals would also hit the records that have come back since, with the same version. */
+    (void)wal_thread_rotate(all->config.writer, &lacks);
     number = wal_thread_rotate(all->config.writer, &lacks);
     if (number == 0) {
         all->retry = clock_now() + USEC_PER_SEC;

@@ -146,6 +146,19 @@ record_take(struct worker *w, struct replica_apply *in, struct store_record *r, 
     return false;
 }
 
+/* Logs that the key's older records are outdated. This very version may yet arrive, so a note must
+ * not cover it; its earlier expiry times give way to the touch. */
+static void
+record_log_absence(struct worker *w, const struct store_record *r)
+{
+    wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r->key, r->version - 1);
+    if (r->touches != 0 && w->node->wal) {
+        struct store_record touch = record_convert_to_touch(r);
+
+        wal_buffer_put(w->node->wal, w->index, w->ctx, &touch);
+    }
+}
+
 /* Invalidates older versions of a record that could not be stored, also in the log. */
 static void
 record_lose(struct worker *w, const struct store_record *r)
@@ -156,7 +169,7 @@ record_lose(struct worker *w, const struct store_record *r)
     if (r->touches != 0) {
         (void)store_do_without(w->ctx, r); /* its note also outdates the earlier expiry times */
     }
-    wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r->key, r->version);
+    record_log_absence(w, r);
 }
 
 /* A record may have been written under another item_size_max. So its bound is the highest value
@@ -291,8 +304,7 @@ record_decline(struct worker *w, const struct store_record *r)
     if (!(record_is_needless(w, r) ? store_do_without(w->ctx, r) : store_decline(w->ctx, r))) {
         return false;
     }
-    /* The log may hold an older record that was evicted. */
-    wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r->key, r->version);
+    record_log_absence(w, r); /* the log may hold an older record that was evicted */
     metric_add(&w->metrics, M_COPIES_DECLINED, 1);
     return true;
 }
