@@ -168,6 +168,7 @@ kinds_run(struct totals *sum)
         { FAILURES, 8402189, true, "full nodes with flash resync slowly, one after the other" },
         { FAILURES, 8405014, true, "a primary crashes between the text of a reply and its value" },
         { FAILURES, 8600205, true, "a new replica gets the touch of a key before its value" },
+        { FAILURES, 8800565, true, "a touch ends its key before a failover retries it" },
         { FAILURE_EARLY, 61, false, "the early node has old values" },
         { FAILURE_ABSENCE, 121, false, "the silent node is a voter, and the voters change" },
         { FAILURE_REPLACE, 60, false, "no key may miss" },

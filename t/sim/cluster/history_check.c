@@ -54,6 +54,19 @@ history_check_print(const struct history *h, unsigned key)
 
 /* -- flush_all --------------------------------------------------------------------------------- */
 
+/* True if the flush ran on a node that had never met another, and that had not taken the write.
+ * Such a node forgets its flush when it joins (store/replica/lone_life.c). */
+static bool
+flush_was_lone(const struct history *h, const struct operation *f, const struct operation *w)
+{
+    for (unsigned i = 0; i < h->sides.hosts; i++) {
+        if (i != f->host && !partition_log_kept_apart(&h->sides, f->host, i, 0, f->ended)) {
+            return false;
+        }
+    }
+    return w->executed > 0 && w->executor != f->host;
+}
+
 /* Returns the flush_all that should have removed the value read, or 0. */
 static uint32_t
 read_is_flushed(const struct history *h, const struct operation *r)
@@ -69,7 +82,8 @@ read_is_flushed(const struct history *h, const struct operation *r)
 
         blur += partition_log_were_apart(&h->sides, w->began, f->ended) ? h->skew : 0;
         if (f->done == DONE_OK && w->ended < f->began - blur && f->ended < r->began &&
-            history_flush_covers(f, r->key) && !partition_check_may_lack(h, r, f)) {
+            history_flush_covers(f, r->key) && !flush_was_lone(h, f, w) &&
+            !partition_check_may_lack(h, r, f)) {
             return i;
         }
     }

@@ -405,7 +405,10 @@ static bool
 may_miss(const struct judge *j, const struct call *c)
 {
     const struct call *write = NULL;
-    bool may_be_gone = false;
+    /* A touch that a failover has retried may have ended the key in its first attempt. */
+    bool may_be_gone = (c->verb == VERB_TOUCH || c->verb == VERB_GAT) && c->ttl > 0 &&
+                       c->ended - c->began > SECONDS(1) / 2 &&
+                       c->ended - c->began + TTL_BLUR > SECONDS(c->ttl);
 
     for (const struct call *w = call_before(j, c); w != NULL; w = call_before(j, w)) {
         bool removes = w->verb == VERB_DELETE || is_store(w);
