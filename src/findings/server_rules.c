@@ -195,13 +195,14 @@ levels_check(struct finding_list *l, struct slice cluster, struct slice settings
              struct slice pools)
 {
     bool has_quorum = server_rules_uses_level(settings, pools, "quorum");
+    bool has_ring = !stat_rows_says(cluster, "phase", "joining");
 
-    if (stat_rows_says(cluster, "replicas", "1") &&
+    if (has_ring && stat_rows_says(cluster, "replicas", "1") &&
         (has_quorum || server_rules_uses_level(settings, pools, "all"))) {
         finding_list_add(l, FINDING_one_replica, has_quorum, "%d", has_quorum ? 3 : 2);
     }
     finding_list_add_if(l, FINDING_two_nodes,
-                        has_quorum && stat_rows_says(cluster, "members", "2"));
+                        has_ring && has_quorum && stat_rows_says(cluster, "members", "2"));
     finding_list_add_if(l, FINDING_quorum_without_disk,
                         has_quorum && !stat_rows_says(settings, "witness", "yes") &&
                             stat_rows_find(settings, "data_dir").len == 0);
