@@ -77,6 +77,8 @@ size_t replicate_record_bytes(const struct record *r);
 /* Appends a record. Its value is in pinned unless that is NULL. Returns false if out of memory. */
 bool replicate_frame_put(struct request *frame, struct record *r, struct item *pinned);
 
+/* Makes the key's replicas compare their records with their primaries. */
+void replicate_note_gap(struct worker *w, struct slice key);
 /* Reports missed updates, if any, without waiting for the next write. */
 void replicate_report_gap(struct link *l);
 /* Call after a ring change if the link's node serves. With unacknowledged missed updates, it may

@@ -23,8 +23,8 @@ record_is_current(struct worker *w, const struct store_record *r)
            hit.version == r->version;
 }
 
-static void
-replicas_note_gap(struct worker *w, struct slice key)
+void
+replicate_note_gap(struct worker *w, struct slice key)
 {
     uint16_t replica[VIEW_REPLICAS_MAX];
 
@@ -50,7 +50,7 @@ relay_on_read(struct worker *w, const struct flash_fetch_note *note, const struc
         absence.only_over = true;
         replicate_relay(w, &absence, VIEW_NO_NODE);
         if (record_is_current(w, r)) {
-            replicas_note_gap(w, r->key);
+            replicate_note_gap(w, r->key);
         }
     }
     if (note->arg) {

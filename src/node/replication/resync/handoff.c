@@ -294,6 +294,9 @@ verdicts_obey(struct request *offer, const char *verdict)
             record_verify(offer, &r);
         } else if (verdict[i] == PEER_OFFER_SEND && r.known) {
             store_show(ctx, store_hash(r.key), STORE_ANY, value_send, offer->link);
+            /* If it was evicted meanwhile, the repair must still delete the primary's older one. */
+            offer->peers->offers->losses +=
+                store_presence_of(ctx, store_hash(r.key)) == STORE_NO_RECORD;
         }
     }
     frame_send(offer->link);

@@ -75,15 +75,21 @@ value_judge(void *arg, const struct store_record *r)
     bool is_primary = view_primary(w->view, r->key, p->note.hash) == w->view->self;
     struct store_record tombstone = store_tombstone_over(w->ctx, r->key, r->version);
 
-    if (r->tombstone || !removal_note_outdates(&p->note, r->version, r->touches)) {
+    if (r->tombstone || !removal_note_outdates(&p->note, r->version, r->touches) ||
+        (!is_primary && (p->frame->flags & PEER_RELAYED) == 0)) {
         return;
     }
-    if (is_primary) {
+    if (p->note.version == r->version) {
+        /* Only the expiry time is outdated. A tombstone would delete the touched value too, which
+         * another node may yet offer. */
+        (void)store_drop_foreign(w->ctx, r->key, p->note.hash, r->version);
+        if (is_primary) {
+            replicate_note_gap(w, r->key);
+        }
+    } else if (is_primary) {
         (void)replica_apply_handoff(w, p->in, p->frame, 0, &tombstone);
-    } else if (p->frame->flags & PEER_RELAYED) {
-        (void)replica_apply_record(w, p->in, &tombstone);
     } else {
-        return;
+        (void)replica_apply_record(w, p->in, &tombstone);
     }
     metric_add(&w->metrics, M_OUTDATED_DELETIONS, 1);
 }

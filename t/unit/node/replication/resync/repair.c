@@ -6,6 +6,7 @@
 #include "effort.h"
 #include "mesh.h"
 #include "node/replication/missed_writes.h"
+#include "node/replication/resync/handoff.h"
 #include "node/replication/resync/repair.h"
 #include "proto/record_codec.h"
 #include "store/store.h"
@@ -213,6 +214,28 @@ Test(repair, touch_that_may_have_overtaken_the_list_deletes_no_key)
         cr_assert(repair_on_records(m.wire[FORMER][NEXT].link, &f, slice_of(list, len)));
         cr_expect_eq(deletions(), is_later);
     }
+}
+
+/* NEXT has missed a touch. A note on it reaches NEXT before the touched value does. */
+Test(repair, note_on_a_missed_touch_hides_the_value_until_the_touched_one_arrives)
+{
+    struct store_ctx *ctx = m.node[NEXT].worker->ctx;
+    struct store_record touched = { .key = key_slice(), .value = SLICE("a"), .touches = 1 };
+
+    set(FORMER, 'a', 1, 0);
+    set_dropped('x', 1, 0); /* so that FORMER repairs NEXT */
+    store_show(ctx, store_hash(touched.key), STORE_ANY, version_take, &touched.version);
+    key_next(&(unsigned){ 1000 });
+    touched.key = key_slice();
+    cr_assert_eq(store_merge(ctx, &(struct store_record){ .key = touched.key, .value = SLICE("a"),
+                                                          .version = touched.version }),
+                 STORE_MERGED);
+    cr_assert(store_do_without(m.node[FORMER].worker->ctx, &touched));
+    take_over(false);
+    resync_await();
+    cr_expect_eq(get(), '-');
+    cr_expect_eq(store_merge(ctx, &touched), STORE_MERGED);
+    cr_expect_eq(get(), 'a');
 }
 
 Test(repair, older_value_goes_if_the_missed_write_has_expired)
@@ -587,21 +610,21 @@ Test(repair, doubt_spares_the_quorum_value_of_a_node_that_ran_as_long)
     }
 }
 
-/* The writes were never acknowledged, and their values exceed the queue of the link. */
-Test(repair, quorum_key_does_not_miss_while_its_large_value_is_replaced)
+/* Returns the version of NEXT's values. FORMER has later ones, which are large. */
+static uint64_t
+large_values_are_missed(const char *at_level, unsigned keys)
 {
-    enum { KEYS = 100 };
     static char value[LONG];
     unsigned cursor = 0;
 
     end();
-    level = "write_level=quorum";
+    level = at_level;
     begin();
     m.sure_until = m.node[FORMER].worker->now;
     uint64_t older = store_version_at(m.node[FORMER].node->store, m.sure_until - 2 * SEC);
 
     memset(value, 'b', sizeof value);
-    for (unsigned i = 0; i < KEYS; i++) {
+    for (unsigned i = 0; i < keys; i++) {
         key_next(&cursor);
         struct store_record r = { .key = key_slice(), .value = slice_of(value, sizeof value),
                                   .version = older + 256 };
@@ -611,16 +634,49 @@ Test(repair, quorum_key_does_not_miss_while_its_large_value_is_replaced)
     }
     m.lag = VIEW_LAG_ANY;
     m.held[FORMER][OTHER] = true; /* the handoff waits for all pages */
-    take_over(true);
-    pass(SEC);
-    cursor = 0;
-    for (unsigned i = 0; i < KEYS; i++) {
-        uint64_t version = 0;
+    return older;
+}
 
-        key_next(&cursor);
-        store_show(m.node[NEXT].worker->ctx, store_hash(key_slice()), STORE_VERIFIED, version_take,
-                   &version);
-        cr_assert(has_value(NEXT) && version == older + 256, "%s", key);
+Test(repair, older_value_goes_if_the_large_one_is_evicted_before_its_primary_asks_for_it)
+{
+    const struct handoff *offers;
+
+    (void)large_values_are_missed("write_level=all", 1);
+    offers = m.node[FORMER].worker->peers->offers;
+    m.held[FORMER][NEXT] = true;
+    take_over(true);
+    for (unsigned i = 0; i < 1000 && offers->flight == 0; i++) {
+        m.held[FORMER][NEXT] = true;
+        pass(5 * MSEC);
+        m.held[FORMER][NEXT] = false;
+        (void)mesh_step(&m);
+    }
+    cr_assert_eq(offers->flight, 1);
+    evict();
+    pass(SEC);
+    cr_expect(!has_value(NEXT));
+}
+
+/* The values exceed the queue of the link. */
+Test(repair, key_above_level_one_does_not_miss_while_its_large_value_is_replaced)
+{
+    enum { KEYS = 100 };
+    static const char *const levels[] = { "write_level=quorum", "write_level=all" };
+
+    for (size_t row = 0; row < sizeof levels / sizeof *levels; row++) {
+        uint64_t older = large_values_are_missed(levels[row], KEYS);
+        unsigned cursor = 0;
+
+        take_over(true);
+        pass(SEC);
+        for (unsigned i = 0; i < KEYS; i++) {
+            uint64_t version = 0;
+
+            key_next(&cursor);
+            store_show(m.node[NEXT].worker->ctx, store_hash(key_slice()), STORE_VERIFIED,
+                       version_take, &version);
+            cr_assert(has_value(NEXT) && version == older + 256, "%s, %s", key, levels[row]);
+        }
     }
 }
 
