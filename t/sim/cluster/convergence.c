@@ -89,7 +89,7 @@ look_at_view(struct run *r, const struct host *h)
         (!v->node[v->self].in_ring || v->node[v->self].place == RING_REPLACED)) {
         p->removed_at = r->world.now;
         if (!h->has_disk && r->world.now - h->leaving_at >= plan_drain_timeout(&r->plan)) {
-            run_on_removed(r, h);
+            run_on_removed(r, &r->host[h->index]);
         }
     }
     if (p->served && v->node[v->self].is_demoted && !v->node[v->self].in_next) {
@@ -336,8 +336,19 @@ look_at_stop(struct run *r, const struct host *h)
     }
 }
 
-/* A delete has no timeout while its link is congested (node/forward/overload.h), so its time counts
- * from the end of that. */
+static bool
+user_awaits_delete(const struct run *r, const struct user *u)
+{
+    for (unsigned i = 0; i < u->count; i++) {
+        if (r->history.op[u->ask[(u->first + i) % USER_ASKS_MAX].first].kind == REQ_DELETE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A delete has no timeout while its link is congested (node/forward/overload.h), and neither have
+ * the commands that travel in its frame. So their time counts from the end of that. */
 static void
 look_at_user(struct run *r, struct user *u, usec_t patience)
 {
@@ -348,7 +359,7 @@ look_at_user(struct run *r, struct user *u, usec_t patience)
     }
     uint32_t number = u->ask[u->first].first;
 
-    if (r->history.op[number].kind == REQ_DELETE && host_has_congested_link(u->via)) {
+    if (user_awaits_delete(r, u) && host_has_congested_link(u->via)) {
         u->kept_at = now;
     }
     if (now - since > patience && !exempts(EXEMPT_DELETE_KEPT, now - u->kept_at <= patience)) {
@@ -468,7 +479,7 @@ run_awaits_host(const struct run *r)
         is_down |= !v && r->host[i].runs > 0;
         awaits |= v && view_is_serving(v) && v->quorum.is_used &&
                   (view_quorum_orphaned_count(v) > 0 || v->quorum.lacks_lease);
-        awaits |= v && join_lacks_majority(r, v);
+        awaits |= v && (join_lacks_majority(r, v) || membership_is_behind(r->host[i].control));
     }
     return is_down && awaits;
 }

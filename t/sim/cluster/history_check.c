@@ -54,17 +54,22 @@ history_check_print(const struct history *h, unsigned key)
 
 /* -- flush_all --------------------------------------------------------------------------------- */
 
-/* True if the flush ran on a node that had never met another, and that had not taken the write.
- * Such a node forgets its flush when it joins (store/replica/lone_life.c). */
-static bool
-flush_was_lone(const struct history *h, const struct operation *f, const struct operation *w)
+bool
+history_check_was_lone(const struct history *h, const struct operation *o)
 {
     for (unsigned i = 0; i < h->sides.hosts; i++) {
-        if (i != f->host && !partition_log_kept_apart(&h->sides, f->host, i, 0, f->ended)) {
+        if (i != o->host && !partition_log_kept_apart(&h->sides, o->host, i, 0, o->ended)) {
             return false;
         }
     }
-    return w->executed > 0 && w->executor != f->host;
+    return true;
+}
+
+/* True if the flush ran on a lone node that had not taken the write. */
+static bool
+flush_was_lone(const struct history *h, const struct operation *f, const struct operation *w)
+{
+    return history_check_was_lone(h, f) && w->executed > 0 && w->executor != f->host;
 }
 
 /* Returns the flush_all that should have removed the value read, or 0. */

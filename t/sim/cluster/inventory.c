@@ -211,30 +211,16 @@ add_others(struct run *r, const struct holdings *left, const struct host *but)
 }
 
 void
-run_on_removed(struct run *r, const struct host *h)
+run_on_removed(struct run *r, struct host *h)
 {
-    struct holdings left = { r->left_at_removal + h->index * r->plan.keys, r->plan.keys };
+    struct holdings left = { sim_alloc(r->plan.keys * sizeof *left.version), r->plan.keys };
+    struct holdings had = { sim_alloc(r->plan.keys * sizeof *had.version), r->plan.keys };
 
-    memset(left.version, 0, left.keys * sizeof *left.version);
+    add_memory(&had, h);
     add_others(r, &left, h);
-}
-
-/* After a drain that gave up, a later write of the next primary is no copy of the lost version. For
- * such a key, only what the others had at the ring change counts. */
-static void
-later_writes_discount(const struct run *r, const struct holdings *left, const struct holdings *had,
-                      const struct host *h)
-{
-    usec_t lost_at = loss_time(r, h);
-
-    if (lost_at == r->world.now || lost_at - h->leaving_at < plan_drain_timeout(&r->plan)) {
-        return;
-    }
-    for (unsigned key = 0; key < left->keys; key++) {
-        if (left->version[key] > had->version[key]) {
-            left->version[key] = r->left_at_removal[h->index * left->keys + key];
-        }
-    }
+    gone_add(r, &left, &had, h, (struct gone){ .only_misses = stop_was_heard(r, h) });
+    free(left.version);
+    free(had.version);
 }
 
 /* Records what the disk of h lacks. A higher version on another side is no copy of that. */
@@ -274,7 +260,6 @@ memory_lose(struct run *r, struct host *h, bool in_peace)
         host_losses_add(r, &had, h);
     }
     add_others(r, &left, h);
-    later_writes_discount(r, &left, &had, h);
     gone_add(r, &left, &had, h, (struct gone){ .only_misses = in_peace && stop_was_heard(r, h) });
     free(left.version);
     free(had.version);

@@ -172,7 +172,6 @@ run_init_history(struct run *r)
     r->applied = sim_alloc(r->host_count * p->keys * sizeof *r->applied);
     r->applied_at = sim_alloc(r->host_count * p->keys * sizeof *r->applied_at);
     r->saved = sim_alloc(r->host_count * p->keys * sizeof *r->saved);
-    r->left_at_removal = sim_alloc(r->host_count * p->keys * sizeof *r->left_at_removal);
     r->flash.skipped = sim_alloc(r->host_count * p->keys * sizeof *r->flash.skipped);
     r->history.copies = p->replicas;
     r->history.lacks_offers = p->protocol != 0 && p->protocol < CAN_OFFERS;
@@ -484,7 +483,6 @@ run_fini(struct run *r)
     free(r->applied_at);
     free(r->saved);
     free(r->flash.skipped);
-    free(r->left_at_removal);
     history_fini(&r->history);
     sim_clock_fini(&r->world);
 }

@@ -86,7 +86,6 @@ struct run {
     /* Per node and key: the newest version that it has applied, even if that has expired or was
      * evicted since; and the same at its last snapshot. */
     uint64_t *applied, *saved;
-    uint64_t *left_at_removal; /* what the others had when its drain took the node off the ring */
     usec_t *applied_at; /* when the node got that version */
     struct timer look;
     usec_t talk_at;       /* when the clients started */

@@ -96,8 +96,9 @@ void run_compare(struct run *r);
 void run_on_end(void *arg, struct host *h, bool in_peace);
 /* host_ops callback: a process is about to give up the records of its flash file. */
 void run_on_discard(void *arg, struct host *h);
-/* A drain that has timed out takes a node without a disk off the ring. */
-void run_on_removed(struct run *r, const struct host *h);
+/* A drain that has timed out takes a node without a disk off the ring. What only that node has
+ * counts as lost, even if an offer brings it before the process ends. */
+void run_on_removed(struct run *r, struct host *h);
 /* host_ops callbacks: they keep run.applied and run.saved in step. */
 void run_on_saved(void *arg, struct host *h);
 void run_on_started(void *arg, struct host *h);
