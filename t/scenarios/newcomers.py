@@ -139,8 +139,23 @@ def standalone_directory_joins_and_restarts():
             tap.ok(int(conn.stats(b"persist")["recovered_records"]) > 0, "it has used its files")
 
 
+def directory_of_another_cluster_joins():
+    with tempfile.TemporaryDirectory() as folder, cluster() as c:
+        store(c.node(0), OURS, b"cluster")
+        with Cluster(2, "-t", "1", LEVELS, replicas=3) as other:
+            moved = other.add(data_dir=folder, node_id="moved", fsync="always")
+            other.agree()
+            flush(other.node(moved))
+            delete_prefixes(other.node(moved))
+            write_the_same_keys(other.node(moved))
+            store(other.node(moved), THEIRS, b"alone")
+            other.power_off()
+        c.add(data_dir=folder, node_id="moved")
+        expect_all_keys(c, "after the join")
+
+
 if __name__ == "__main__":
     tap.run([node_without_join_is_told_to_join, last_node_of_another_cluster_joins,
              delayed_flush_ends_with_the_join,
              isolated_node_refuses_to_flush_and_its_writes_yield,
-             standalone_directory_joins_and_restarts])
+             standalone_directory_joins_and_restarts, directory_of_another_cluster_joins])

@@ -10,6 +10,7 @@
 #include "membership/knowledge/membership_ring.h"
 #include "membership/knowledge/membership_saved.h"
 #include "membership/repair/membership_complete.h"
+#include "membership/repair/membership_coverage.h"
 #include "node/core/node.h"
 #include "settings/write_level.h"
 #include "store/store_replication.h"
@@ -85,7 +86,7 @@ membership_votes_is_premature(const struct membership *c, const struct vote_ring
 }
 
 /* True if this node takes its first ring of a cluster, and has so far been alone, isolated or in a
- * premature cluster. */
+ * premature cluster, or has only the files of another one. */
 static bool
 self_is_newcomer(const struct membership *c, const struct vote_ring *was, usec_t now)
 {
@@ -94,11 +95,26 @@ self_is_newcomer(const struct membership *c, const struct vote_ring *was, usec_t
 
     return was->generation != 0
                ? was->cluster != cluster &&
-                     (is_alone || c->self.search != SEARCH_DONE ||
-                      (was == &c->ring->agreed &&
-                       membership_votes_is_premature(c, was, c->ops, status_of(c)->entries, now)))
+                     (is_alone || c->self.search != SEARCH_DONE || was != &c->ring->agreed ||
+                      membership_votes_is_premature(c, was, c->ops, status_of(c)->entries, now))
                : c->self.phase == PHASE_JOINING && is_alone &&
                      !consensus_is_founder(c->consensus, cluster);
+}
+
+/* has_left: this node has only the files of that cluster, so no client relies on its keys. They
+ * have had no write of the new one, whose removals then cast doubt on them at all levels. */
+static void
+cluster_change(struct membership *c, uint64_t from, bool has_left)
+{
+    uint64_t to = status_of(c)->ring.cluster;
+
+    MEMBERSHIP_NOTE(c, MEMBERSHIP_MERGED);
+    membership_life_on_merge(c);
+    membership_complete_on_merge(c, has_left ? to : from, to);
+    if (has_left) {
+        membership_data_is_damaged(c);
+        membership_coverage_on_records(c, 0, 1, 1);
+    }
 }
 
 /* Uses a copy of these entries, with the changes. draft: 0 if they are the agreed ones. */
@@ -119,9 +135,7 @@ ring_use(struct membership *c, const struct ring_entries *entries,
         store_end_lone_life(c->node->store, ring_entries_find(entries, c->self.id) != NULL, now);
     }
     if (was->generation != 0 && was->cluster != status_of(c)->ring.cluster) {
-        MEMBERSHIP_NOTE(c, MEMBERSHIP_MERGED);
-        membership_life_on_merge(c);
-        membership_complete_on_merge(c, was->cluster, status_of(c)->ring.cluster);
+        cluster_change(c, was->cluster, is_first && ring_plan_size(c->saved->rings.used) > 1);
     }
     membership_ring_use_votes(c, draft);
     c->votes->stalled_at = 0;

@@ -154,9 +154,9 @@ membership_anti_entropy_stays_current(struct membership *c)
 }
 
 void
-membership_anti_entropy_on_demoted(struct membership *c)
+membership_anti_entropy_void_catch_up(struct membership *c)
 {
-    c->anti_entropy->caught_up = false; /* only the barrier of an entry without the mark counts */
+    c->anti_entropy->caught_up = false;
 }
 
 static void
@@ -200,12 +200,35 @@ membership_anti_entropy_on_progress(struct membership *c, const struct membershi
     invariants_check(c);
 }
 
+/* Asks the nodes of release 0.1.0 to compare once they have the merged ring. They notice no merge,
+ * and an earlier request covers only the nodes of their own ring. */
+static void
+old_nodes_ask(struct membership *c)
+{
+    bool has_old = false;
+
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
+        if (m.state < MEMBER_DEAD && !member_can(m.info, CAN_OFFERS)) {
+            if (m.info->ring_digest != c->digest) {
+                return;
+            }
+            has_old = true;
+        }
+    }
+    c->anti_entropy->owes_request = false;
+    c->anti_entropy->compare_round += has_old;
+    c->out.view_stale |= has_old;
+}
+
 void
 membership_anti_entropy_step(struct membership *c, bool is_degraded)
 {
     struct membership_anti_entropy *s = c->anti_entropy;
 
     s->merges &= is_degraded;
+    if (s->owes_request) {
+        old_nodes_ask(c);
+    }
     if (c->self.phase < PHASE_UP) {
         s->was_away = true;
     } else if (s->was_away && view_is_serving(c->view) && !view_has_past(c->view) &&
@@ -290,6 +313,7 @@ membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *
                                                    : REASON_PRIMARY_FAILED;
 
         s->merges |= merges && c->self.phase != PHASE_JOINING;
+        s->owes_request |= merges && c->self.phase == PHASE_UP;
         membership_anti_entropy_request(c, reason, now);
     }
 }

@@ -33,10 +33,7 @@ old_release_copies_keys_of_other_cluster(struct stage *s)
         key[i] = stage_key(s, 1, "", "1");
         stage_write(s, 1, key[i], "value");
     }
-    s->paths.path[1][0].no_tcp = true; /* the request must not overtake the ring */
     stage_cut(s, 0, 1, false);
-    STAGE_UNTIL(s, stage_member(s, 0, 1)->serving);
-    s->paths.path[1][0].no_tcp = false;
     stage_await_sync(s);
     for (unsigned i = 0; i < KEYS; i++) {
         if (stage_primary(s, 1, key[i]) == 1) {

@@ -554,6 +554,28 @@ Test(membership_quorum, node_is_foreign_if_its_saved_ring_is_of_another_cluster)
     cr_expect(n->view->is_foreign && serving(3));
 }
 
+Test(membership_quorum, files_of_another_cluster_of_several_nodes_have_had_no_write)
+{
+    struct one *n = &world.node[3];
+
+    quorum_cluster(3, "2");
+    for (int i = 3; i < 5; i++) {
+        set(i, "write_level", "quorum");
+        world.node[i].has_disk = true;
+        start(i);
+        seeds(i, 3, 4);
+    }
+    pass(100 * SEC);
+    stop(3);
+    stop(4);
+    n->offers_late = true;
+    start_again(3);
+    pass(15 * SEC);
+    cr_assert(eq(u64, state_of_node(3)->ring.cluster, state_of_node(0)->ring.cluster));
+    cr_expect(n->view->is_foreign == false, "doubts apply to its quorum keys");
+    cr_expect(eq(i64, n->view->degraded_at, 1), "... whenever the removal was");
+}
+
 /* Otherwise a write that an old primary could not finish would replace later ones. */
 Test(membership_quorum, versions_follow_the_fastest_clock_without_any_write)
 {
