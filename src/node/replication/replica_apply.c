@@ -152,10 +152,8 @@ static void
 record_log_absence(struct worker *w, const struct store_record *r)
 {
     wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r->key, r->version - 1);
-    if (r->touches != 0 && w->node->wal) {
-        struct store_record touch = record_convert_to_touch(r);
-
-        wal_buffer_put(w->node->wal, w->index, w->ctx, &touch);
+    if (r->touches != 0) {
+        wal_buffer_put_touch(w->node->wal, w->index, w->ctx, r);
     }
 }
 
@@ -260,10 +258,8 @@ record_verify(struct worker *w, struct replica_apply *in, const struct source *f
     bool is_replicated = arrival_is_replicated(from->how);
     bool has_value = verdict == STORE_MERGED || verdict == STORE_OLDER;
 
-    if (has_value && r->touches != 0 && w->node->wal) {
-        struct store_record touch = record_convert_to_touch(r);
-
-        wal_buffer_put(w->node->wal, w->index, w->ctx, &touch);
+    if (has_value && r->touches != 0) {
+        wal_buffer_put_touch(w->node->wal, w->index, w->ctx, r);
     }
     /* An older value may be the last acknowledged one, so it stays until the new one comes. */
     if (is_replicated && (verdict == STORE_MISSING || verdict == STORE_PURGED) &&

@@ -353,9 +353,7 @@ change_send(struct exec_ctx *x, struct store_txn *t, bool only_expiry)
                                      r.value.len >= TOUCH_VALUE_MIN);
 
     if (j && is_touch) { /* under the lock, so that the log has a key's changes in order */
-        struct store_record touch = record_convert_to_touch(&r);
-
-        wal_buffer_put(j, w->index, w->ctx, &touch);
+        wal_buffer_put_touch(j, w->index, w->ctx, &r);
     } else if (j) {
         wal_buffer_put(j, w->index, w->ctx, &r);
     }

@@ -269,6 +269,17 @@ wal_buffer_put_note(struct wal_buffer *j, unsigned queue, uint64_t hash, uint64_
 }
 
 void
+wal_buffer_put_touch(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
+                     const struct store_record *record)
+{
+    if (j) {
+        struct store_record touch = record_convert_to_touch(record);
+
+        wal_buffer_put(j, queue, ctx, &touch);
+    }
+}
+
+void
 wal_buffer_put_gone(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
                     struct slice key, uint64_t version)
 {

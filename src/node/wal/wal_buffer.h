@@ -43,6 +43,9 @@ bool wal_buffer_has_room(const struct wal_buffer *j, unsigned queue);
 /* Logs a record. The key must be locked. Copies the value, or takes its own pin. */
 void wal_buffer_put(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
                     const struct store_record *record);
+/* Logs the record's expiry time, without its value. j may be NULL. */
+void wal_buffer_put_touch(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
+                          const struct store_record *record);
 /* Logs a transaction's result if store_txn_record_plain() applies. Otherwise returns false. */
 bool wal_buffer_put_plain(struct wal_buffer *j, unsigned queue, const struct store_txn *t);
 /* Logs the removal of the key with this hash, up to this version. */

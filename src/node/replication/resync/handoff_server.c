@@ -189,9 +189,7 @@ touch_take(struct worker *w, const struct store_record *r)
     if (!worker_has_value(w, r->key, store_hash(r->key)) || !store_merge_touch(w->ctx, &touch)) {
         return false;
     }
-    if (w->node->wal) {
-        wal_buffer_put(w->node->wal, w->index, w->ctx, &touch);
-    }
+    wal_buffer_put_touch(w->node->wal, w->index, w->ctx, r);
     return true;
 }
 
