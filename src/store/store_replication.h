@@ -117,7 +117,7 @@ enum store_merged store_merge(struct store_ctx *c, struct store_record *record);
 enum store_merged store_merge_lock(struct store_ctx *c, struct store_record *record,
                                    struct store_txn *t);
 
-/* Removes the item or tombstone of another node's key if its version is at most newest. Leaves
+/* Removes the key's item or tombstone from this node if its version is at most newest. Leaves
  * no tombstone. Returns true if it removed one. */
 bool store_drop_foreign(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest);
 /* For a version that exists but could not be stored: removes the key's record unless it is

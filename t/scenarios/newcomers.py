@@ -19,6 +19,7 @@ def named(name, *levels):
 
 
 OURS, THEIRS = named("ours", "one", "all", "q"), named("theirs", "one", "all")
+ENDED = named("ended", "one", "all", "q")
 
 
 def ask_all(node, line, keys):
@@ -139,19 +140,33 @@ def standalone_directory_joins_and_restarts():
             tap.ok(int(conn.stats(b"persist")["recovered_records"]) > 0, "it has used its files")
 
 
+def write_foreign_files(folder, node_id):
+    """Leaves the files of a node of another cluster, which has used the same keys."""
+    with Cluster(2, "-t", "1", LEVELS, replicas=3) as other:
+        moved = other.node(other.add(data_dir=folder, node_id=node_id, fsync="always"))
+        other.agree()
+        flush(moved)
+        delete_prefixes(moved)
+        write_the_same_keys(moved)
+        store(moved, THEIRS + ENDED, b"alone")
+        other.power_off()
+
+
 def directory_of_another_cluster_joins():
-    with tempfile.TemporaryDirectory() as folder, cluster() as c:
-        store(c.node(0), OURS, b"cluster")
-        with Cluster(2, "-t", "1", LEVELS, replicas=3) as other:
-            moved = other.add(data_dir=folder, node_id="moved", fsync="always")
-            other.agree()
-            flush(other.node(moved))
-            delete_prefixes(other.node(moved))
-            write_the_same_keys(other.node(moved))
-            store(other.node(moved), THEIRS, b"alone")
-            other.power_off()
-        c.add(data_dir=folder, node_id="moved")
-        expect_all_keys(c, "after the join")
+    for takes_a_place in False, True:
+        with tempfile.TemporaryDirectory() as folder, cluster() as c:
+            index = c.add(node_id="moved") if takes_a_place else None
+            c.agree()
+            store(c.node(0), OURS, b"cluster")
+            write_foreign_files(folder, "moved")
+            ask_all(c.node(0), b"delete %s\r\n", ENDED)
+            if takes_a_place:
+                c.kill(index)
+                c.restart(index, data_dir=folder, node_id="moved")
+            else:
+                c.add(data_dir=folder, node_id="moved")
+            expect_all_keys(c, "under a member's id" if takes_a_place else "as a new node", [])
+            tap.is_(lacking(c.node(0), ENDED, b"alone"), ENDED, "deleted keys stay deleted")
 
 
 if __name__ == "__main__":

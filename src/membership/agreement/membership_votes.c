@@ -85,8 +85,34 @@ membership_votes_is_premature(const struct membership *c, const struct vote_ring
     return has_others && is_related && now - consensus_founded_at(r->cluster) < FOUNDED_NEW;
 }
 
+/* Counts the nodes of a ring that run. An isolated node suspects the others for long. */
+static unsigned
+running_count(const struct membership *c, const struct ring_entries *entries)
+{
+    unsigned count = 0;
+
+    for (const struct ring_entry *op = NULL; ring_entries_next(entries, &op);) {
+        struct swim_member m;
+
+        count += op->kind == RING_ENTRY_MEMBER && op->weight > 0 &&
+                 swim_member_find(c->swim, op->node, &m) && m.state == MEMBER_ALIVE;
+    }
+    return count;
+}
+
+/* True if this node has just started from the files of another cluster, and meets one that runs.
+ * No client relies on its keys then. The remains of a cluster may be the foreign side instead. */
+static bool
+files_are_foreign(const struct membership *c, const struct vote_ring *was)
+{
+    const struct consensus_status *s = status_of(c);
+
+    return was != &c->ring->agreed && was->generation != 0 && was->cluster != s->ring.cluster &&
+           2 * running_count(c, s->entries) > ring_plan_size(s->entries);
+}
+
 /* True if this node takes its first ring of a cluster, and has so far been alone, isolated or in a
- * premature cluster, or has only the files of another one. */
+ * premature cluster. */
 static bool
 self_is_newcomer(const struct membership *c, const struct vote_ring *was, usec_t now)
 {
@@ -95,26 +121,23 @@ self_is_newcomer(const struct membership *c, const struct vote_ring *was, usec_t
 
     return was->generation != 0
                ? was->cluster != cluster &&
-                     (is_alone || c->self.search != SEARCH_DONE || was != &c->ring->agreed ||
-                      membership_votes_is_premature(c, was, c->ops, status_of(c)->entries, now))
+                     (is_alone || c->self.search != SEARCH_DONE ||
+                      (was == &c->ring->agreed &&
+                       membership_votes_is_premature(c, was, c->ops, status_of(c)->entries, now)))
                : c->self.phase == PHASE_JOINING && is_alone &&
                      !consensus_is_founder(c->consensus, cluster);
 }
 
-/* has_left: this node has only the files of that cluster, so no client relies on its keys. They
- * have had no write of the new one, whose removals then cast doubt on them at all levels. */
+/* Makes this node join like a single one, also under an id that the ring has. Its records have had
+ * no write of the cluster, so all removals there cast doubt on them, at all levels. */
 static void
-cluster_change(struct membership *c, uint64_t from, bool has_left)
+foreign_files_yield(struct membership *c, usec_t now)
 {
-    uint64_t to = status_of(c)->ring.cluster;
-
-    MEMBERSHIP_NOTE(c, MEMBERSHIP_MERGED);
-    membership_life_on_merge(c);
-    membership_complete_on_merge(c, has_left ? to : from, to);
-    if (has_left) {
-        membership_data_is_damaged(c);
-        membership_coverage_on_records(c, 0, 1, 1);
+    if (c->node && c->self.weight > 0) {
+        store_end_lone_life(c->node->store, false, now);
     }
+    membership_data_is_damaged(c);
+    membership_coverage_on_records(c, 0, 1, 1);
 }
 
 /* Uses a copy of these entries, with the changes. draft: 0 if they are the agreed ones. */
@@ -125,17 +148,22 @@ ring_use(struct membership *c, const struct ring_entries *entries,
     struct ring_entries *copy = ring_entries_copy(entries, changes);
     bool is_first = c->ring->agreed.generation == 0 && c->self.phase == PHASE_JOINING;
     const struct vote_ring *was = is_first ? &c->saved->rings.vote.ring : &c->ring->agreed;
+    bool is_foreign = files_are_foreign(c, was);
 
     if (!copy) {
         metric_add(c->metrics, M_MALLOC_FAILS, 1);
         membership_wake_by(c, now + USEC_PER_SEC);
         return;
     }
-    if (c->node && c->self.weight > 0 && self_is_newcomer(c, was, now)) {
+    if (is_foreign) {
+        foreign_files_yield(c, now);
+    } else if (c->node && c->self.weight > 0 && self_is_newcomer(c, was, now)) {
         store_end_lone_life(c->node->store, ring_entries_find(entries, c->self.id) != NULL, now);
     }
     if (was->generation != 0 && was->cluster != status_of(c)->ring.cluster) {
-        cluster_change(c, was->cluster, is_first && ring_plan_size(c->saved->rings.used) > 1);
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_MERGED);
+        membership_life_on_merge(c);
+        membership_complete_on_merge(c, is_foreign ? 0 : was->cluster, status_of(c)->ring.cluster);
     }
     membership_ring_use_votes(c, draft);
     c->votes->stalled_at = 0;
@@ -188,21 +216,6 @@ membership_votes_expire(struct membership *c, usec_t now)
 }
 
 /* -- rings of other nodes ---------------------------------------------------------------------- */
-
-/* Counts the nodes of a ring that run. An isolated node suspects the others for long. */
-static unsigned
-running_count(const struct membership *c, const struct ring_entries *entries)
-{
-    unsigned count = 0;
-
-    for (const struct ring_entry *op = NULL; ring_entries_next(entries, &op);) {
-        struct swim_member m;
-
-        count += op->kind == RING_ENTRY_MEMBER && op->weight > 0 &&
-                 swim_member_find(c->swim, op->node, &m) && m.state == MEMBER_ALIVE;
-    }
-    return count;
-}
 
 /* True if this cluster stays although the other has the higher ring. What remains of a large
  * cluster must not take over a healthy one. A single node may just have restarted, and isolated

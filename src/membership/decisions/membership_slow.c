@@ -234,7 +234,7 @@ demotion_follow(struct membership *c, bool is_demoted, usec_t now)
     s->is_demoted = is_demoted;
     s->is_for_device = is_demoted && (s->is_for_device || c->work.device != CLUSTER_DEVICE_OK);
     if (is_demoted) {
-        membership_anti_entropy_void_catch_up(c); /* its entry has the mark */
+        membership_anti_entropy_on_demoted(c);
     }
 }
 

@@ -261,11 +261,15 @@ membership_barrier_answer(struct membership *c)
     b->asker_count = 0;
 }
 
-/* A syncing node can wait longer, since other nodes serve its keys. */
+/* A syncing node can wait longer, since other nodes serve its keys. A primary may hold writes for
+ * it on a link that hangs, and acts on that only after peer_timeout. */
 static usec_t
 barrier_timeout(const struct membership *c)
 {
-    return c->self.phase == PHASE_SYNCING ? 10 * WAIT_MAX : WAIT_MAX;
+    usec_t link = SETTINGS_LIVE(c->settings->cluster.peer_timeout);
+
+    return c->self.phase == PHASE_SYNCING ? membership_scale(c, 10 * WAIT_MAX) + link
+                                          : membership_scale(c, WAIT_MAX);
 }
 
 /* True if all former primaries have confirmed. The barrier does not wait for dead ones. */
@@ -286,7 +290,7 @@ bool
 membership_barrier_step(struct membership *c, bool was_away, usec_t now,
                         struct membership_barrier_end *ret)
 {
-    bool is_late = now - c->barrier->since > membership_scale(c, barrier_timeout(c));
+    bool is_late = now - c->barrier->since > barrier_timeout(c);
     bool all = true, rival = false;
     struct swim_member m;
 

@@ -154,9 +154,9 @@ membership_anti_entropy_stays_current(struct membership *c)
 }
 
 void
-membership_anti_entropy_void_catch_up(struct membership *c)
+membership_anti_entropy_on_demoted(struct membership *c)
 {
-    c->anti_entropy->caught_up = false;
+    c->anti_entropy->caught_up = false; /* only the barrier of an entry without the mark counts */
 }
 
 static void

@@ -45,11 +45,10 @@ void membership_anti_entropy_on_contact_lost(struct membership *c, usec_t now);
 /* Makes the nodes that the reason names compare their replicas with the primaries; reports that. */
 void membership_anti_entropy_request(struct membership *c, enum membership_reason reason,
                                      usec_t now);
-/* Its own entry has begun a resync; has begun the barrier after that. */
+/* Its own entry has begun a resync; has begun the barrier after that; marks it as demoted. */
 void membership_anti_entropy_on_resync(struct membership *c, usec_t now);
 void membership_anti_entropy_on_catch_up(struct membership *c);
-/* The last barrier does not prove that all earlier writes have arrived; another is needed. */
-void membership_anti_entropy_void_catch_up(struct membership *c);
+void membership_anti_entropy_on_demoted(struct membership *c);
 /* The write levels have changed: this node fetches the copies that it has done without. */
 void membership_anti_entropy_on_levels(struct membership *c);
 /* Returns true if its demotion needs no resync: it has all writes, and stays a replica. */

@@ -208,8 +208,5 @@ membership_view_on_barrier(struct membership *c, struct membership_barrier_end e
     }
     if (end.has_rival && c->self.phase == PHASE_UP) {
         membership_anti_entropy_request(c, REASON_BARRIER_TIMEOUT, now);
-    } else if (end.has_rival && !c->view->orphans && membership_is_voted(c)) {
-        /* That primary may hold writes for this node. Without UDP, and so voters, none answers. */
-        membership_anti_entropy_void_catch_up(c);
     }
 }

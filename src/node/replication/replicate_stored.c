@@ -33,6 +33,7 @@ replicate_note_gap(struct worker *w, struct slice key)
 
         if (l) {
             l->gap |= GAP_MISSED;
+            w->peers->due = w->now;
         }
     }
 }

@@ -450,9 +450,10 @@ run_incomplete(struct run *r)
     return "nodes have not settled";
 }
 
-/* True if this node is to join a ring of which at least half the hosts are down. */
+/* True if this node is to join a ring of which at least half the hosts are down, or of which some
+ * keys may be only on the disks of those. */
 static bool
-join_lacks_majority(const struct run *r, const struct view *v)
+join_awaits_hosts(const struct run *r, const struct host *h, const struct view *v)
 {
     unsigned all = 0, down = 0;
 
@@ -464,7 +465,8 @@ join_lacks_majority(const struct run *r, const struct view *v)
             down += !r->host[i].running;
         }
     }
-    return v->minority && v->node[v->self].place == RING_JOINING && 2 * down >= all;
+    return (v->minority && v->node[v->self].place == RING_JOINING && 2 * down >= all) ||
+           (h->has_disk && v->node[v->self].info.phase == PHASE_JOINING && down >= v->replicas);
 }
 
 /* True if quorum keys or a join wait for a node that is down. The ring stays meanwhile. */
@@ -479,7 +481,7 @@ run_awaits_host(const struct run *r)
         is_down |= !v && r->host[i].runs > 0;
         awaits |= v && view_is_serving(v) && v->quorum.is_used &&
                   (view_quorum_orphaned_count(v) > 0 || v->quorum.lacks_lease);
-        awaits |= v && (join_lacks_majority(r, v) || membership_is_behind(r->host[i].control));
+        awaits |= v && join_awaits_hosts(r, &r->host[i], v);
     }
     return is_down && awaits;
 }

@@ -162,8 +162,8 @@ write_check(struct run *r, const struct host *says, const struct operation *w)
     struct slice name = key_name(w->key, text);
     struct host *primary = host_at(r, says, v, view_primary(v, name, store_hash(name)));
 
-    if (primary && history_check_was_lone(&r->history, w) &&
-        copy_of(primary, store_hash(name)).version < w->version) {
+    if (primary && w->ttl > 0 && copy_of(primary, store_hash(name)).version < w->version &&
+        exempts(EXEMPT_SYNC_LONE_EXPIRED, history_check_was_lone(&r->history, w))) {
         return;
     }
     if (primary && primary_has_had(r, primary, w) &&

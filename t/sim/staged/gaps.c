@@ -189,33 +189,7 @@ write_missed_before_takeover_reaches_new_primary(struct stage *s)
     stage_expect(s, 2, key, value);
 }
 
-/* The streams to a node hang at the end of its resync, for longer than a barrier waits. No third
- * node can tell it of the writes that it misses, so it must not take over. */
-static void
-node_takes_over_only_after_a_confirmed_barrier(struct stage *s)
-{
-    stage_start(s, 2, "replicas=2 peer_timeout=30s resync_rate=64k write_levels=");
-    const char *key = stage_key(s, 0, "", "10");
-
-    stage_fill(s, 0, "", 100, 1000);
-    stage_write(s, 0, key, "old");
-    host_leave(&s->host[1], false);
-    STAGE_UNTIL(s, !s->host[1].running);
-    host_start(&s->host[1]);
-    STAGE_UNTIL(s, stage_stored(s, 1, key) != NULL && !stage_view(s, 1)->lacks);
-    stage_cut_tcp(s, 0, 1, true);
-    stage_cut(s, 0, 1, true); /* the write precedes the barrier */
-    stage_write(s, 0, key, "new");
-    stage_cut(s, 0, 1, false);
-    stage_run(s, 25 * USEC_PER_SEC);
-    stage_expect(s, stage_primary(s, 1, key), key, "new");
-    stage_cut_tcp(s, 0, 1, false);
-    stage_await_sync(s);
-    stage_expect(s, 1, key, "new");
-}
-
 const struct scenario gap_scenarios[] = {
-    { RULE_LAST_BARRIER, node_takes_over_only_after_a_confirmed_barrier },
     { RULE_MISSED_WRITES, replica_fetches_missed_write },
     { RULE_EVICTED, full_node_fetches_evicted_copies_again },
     { RULE_OTHER_LACKS, write_missed_in_barrier_reaches_new_primary },

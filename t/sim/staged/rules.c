@@ -19,7 +19,7 @@ rule_word(enum rule rule)
 #define REASON(name, nodes, text) #name,
 #include "membership/membership_reasons.def"
 #undef REASON
-        "STAND_IN", "INVALIDATION", "FORMER_KEYS", "EARLY_WALK", "QUEUED_GAP", "LAST_BARRIER",
+        "STAND_IN", "INVALIDATION", "FORMER_KEYS", "EARLY_WALK", "QUEUED_GAP",
     };
 
     return word[rule];
@@ -154,16 +154,5 @@ __wrap_replicate_report_gap(struct link *l)
     if (l->state == LINK_UP || (l->gap != 0 && member_can(&v->node[v->self].info, CAN_PRIORITY) &&
                                 rule_applies(RULE_QUEUED_GAP))) {
         __real_replicate_report_gap(l);
-    }
-}
-
-__typeof__(membership_anti_entropy_void_catch_up) __real_membership_anti_entropy_void_catch_up,
-    __wrap_membership_anti_entropy_void_catch_up;
-
-void
-__wrap_membership_anti_entropy_void_catch_up(struct membership *c)
-{
-    if (rule_applies(RULE_LAST_BARRIER)) {
-        __real_membership_anti_entropy_void_catch_up(c);
     }
 }

@@ -14,7 +14,6 @@ enum rule {
     RULE_FORMER_KEYS,  /* membership/repair/membership_former_keys.h */
     RULE_EARLY_WALK,   /* node/replication/resync/handoff.h */
     RULE_QUEUED_GAP,   /* replicate_report_gap() on a link that is down */
-    RULE_LAST_BARRIER, /* membership_anti_entropy_void_catch_up() */
     RULES
 };
 

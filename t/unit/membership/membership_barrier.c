@@ -1,5 +1,5 @@
 /*
- * membership_barrier.c - tests the ring barrier beside a cut link.
+ * membership_barrier.c - tests the ring barrier beside a link that is cut or hangs.
  */
 #include "membership_net.h"
 
@@ -90,5 +90,19 @@ Test(membership_barrier, relay_does_not_confirm_for_a_node_that_has_not_applied_
     cr_expect(not(serving(3)));
     world.node[1].unacked = 0;
     pass(2 * SEC);
+    cr_expect(serving(3));
+}
+
+/* Only then does the primary try another route, or report the missed writes. */
+Test(membership_barrier, returning_node_waits_for_unacknowledged_writes_beyond_peer_timeout)
+{
+    cluster_with_copies(3);
+    set(3, "peer_timeout", "30s");
+    world.node[1].unacked = 1;
+    start_again(3);
+    pass(35 * SEC);
+    cr_expect(zero(i64, metric_get(&world.node[3].metrics, M_CLUSTER_DISAGREED)));
+    cr_expect(not(serving(3)));
+    pass(60 * SEC);
     cr_expect(serving(3));
 }

@@ -537,7 +537,7 @@ Test(membership_quorum, node_of_another_cluster_is_foreign_until_it_has_offered_
     cr_expect(n->view->is_foreign == false, "it is a member now");
 }
 
-Test(membership_quorum, node_is_foreign_if_its_saved_ring_is_of_another_cluster)
+Test(membership_quorum, files_of_another_cluster_have_had_no_write_of_a_running_one)
 {
     struct one *n = &world.node[3];
 
@@ -546,32 +546,12 @@ Test(membership_quorum, node_is_foreign_if_its_saved_ring_is_of_another_cluster)
     n->has_disk = true;
     start(3);
     seeds(3, 3, 4);
-    pass(5 * SEC);
-    stop(3);
-    n->offers_late = true;
-    start_again(3);
-    pass(15 * SEC);
-    cr_expect(n->view->is_foreign && serving(3));
-}
-
-Test(membership_quorum, files_of_another_cluster_of_several_nodes_have_had_no_write)
-{
-    struct one *n = &world.node[3];
-
-    quorum_cluster(3, "2");
-    for (int i = 3; i < 5; i++) {
-        set(i, "write_level", "quorum");
-        world.node[i].has_disk = true;
-        start(i);
-        seeds(i, 3, 4);
-    }
     pass(100 * SEC);
     stop(3);
-    stop(4);
     n->offers_late = true;
     start_again(3);
     pass(15 * SEC);
-    cr_assert(eq(u64, state_of_node(3)->ring.cluster, state_of_node(0)->ring.cluster));
+    cr_assert(serving(3));
     cr_expect(n->view->is_foreign == false, "doubts apply to its quorum keys");
     cr_expect(eq(i64, n->view->degraded_at, 1), "... whenever the removal was");
 }

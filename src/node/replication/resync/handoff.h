@@ -42,7 +42,7 @@ struct handoff {
     handoff_select_fn *selects;
     unsigned walks;    /* such walks in a row that have left records */
     unsigned flight;   /* frames without an answer, and values that are being read from flash */
-    unsigned losses;   /* counts the offers that got no verdict, in all rounds */
+    unsigned losses;   /* offers that got no verdict or lost their value, in all rounds */
     bool     audits;   /* during a step of that walk */
     bool     is_pruned; /* missed_writes_prune() has run for this round and ring */
     size_t   bytes;    /* of the records of this step */

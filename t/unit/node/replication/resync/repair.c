@@ -234,6 +234,7 @@ Test(repair, note_on_a_missed_touch_hides_the_value_until_the_touched_one_arrive
     take_over(false);
     resync_await();
     cr_expect_eq(get(), '-');
+    cr_expect(m.node[OTHER].node->gap & GAP_MISSED, "its new replica may have the old expiry time");
     cr_expect_eq(store_merge(ctx, &touched), STORE_MERGED);
     cr_expect_eq(get(), 'a');
 }
