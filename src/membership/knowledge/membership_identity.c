@@ -6,6 +6,8 @@
 #include "proto/gossip_codec.h"
 #include <string.h>
 
+#define RESUME_WAIT (60 * USEC_PER_SEC) /* for most nodes of a stopped cluster to start */
+
 /* -- this node --------------------------------------------------------------------------------- */
 
 /* True while the ring of its last run says where this node belongs. Its seeds come first: an
@@ -192,6 +194,7 @@ struct sender {
     uint32_t rank;                /* of its ring */
     uint32_t seeds;               /* its own; see CLUSTER_SEEDS_UNKNOWN */
     bool has_members;
+    bool is_isolated; /* it has not found its cluster */
     bool shares_run;
     bool has_member_here;    /* at this node's address */
     bool has_member_at_seed; /* at another of this node's seeds */
@@ -216,6 +219,7 @@ sender_read(const struct membership *c, const struct membership_caller *caller)
     for (size_t i = 0; i < caller->info.count; i++) {
         s.has_members = true;
         s.seeds = info[i].id == h->from ? cluster_member_seeds(&info[i]) : s.seeds;
+        s.is_isolated |= info[i].id == h->from && info[i].search != SEARCH_DONE;
         s.shares_run = s.shares_run || membership_knows(c, info[i].id, info[i].nonce);
         s.has_member_here |= membership_addr_is(&info[i].addr, &c->self.addr);
         s.has_member_at_seed |=
@@ -281,6 +285,18 @@ caller_is_early(const struct membership *c, node_id id, const struct sender *s)
            (!ring_entries_find(c->saved->rings.used, id) || c->saved->rings.vote.ring.rank == 1);
 }
 
+/* The same if the sender serves the remains of another cluster, as from a wrong data directory.
+ * Its ring may be the higher one, so it has to wait until this cluster has its majority. */
+static bool
+sender_is_remnant(const struct membership *c, node_id id, const struct sender *s, usec_t now)
+{
+    uint64_t saved = c->saved->rings.vote.ring.cluster;
+
+    return s->is_isolated && s->rank > 1 && saved != 0 && s->cluster != saved &&
+           !ring_entries_find(c->saved->rings.used, id) &&
+           !consensus_status(c->consensus)->has_majority && now < c->life->join_until + RESUME_WAIT;
+}
+
 node_id
 membership_identity_displaced(const struct membership *c, const struct addr *addr, uint64_t nonce)
 {
@@ -306,7 +322,8 @@ membership_identity_admits_state(struct membership *c, const struct membership_c
                     h->identity != GOSSIP_CODEC_IDENTITY_NONE &&
                     membership_identity(c) != GOSSIP_CODEC_IDENTITY_NONE;
 
-    if (!is_other && !calls && caller->is_awaited && caller_is_early(c, h->from, &s)) {
+    if (!is_other && caller->is_awaited &&
+        ((!calls && caller_is_early(c, h->from, &s)) || sender_is_remnant(c, h->from, &s, now))) {
         return false;
     }
     if (!is_other && (calls ? !s.origin.refused : caller_belongs(c, h, &s))) {

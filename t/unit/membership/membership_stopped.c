@@ -670,6 +670,42 @@ Test(membership_stopped, isolated_nodes_join_the_saved_ring_however_long_they_ha
     cr_expect(eq(u64, world.node[0].view->quorum.ring.cluster, cluster_id));
 }
 
+/* The other cluster is the older one, so it has the higher ring. */
+Test(membership_stopped, node_with_files_of_another_cluster_that_starts_first_joins_the_saved_ring)
+{
+    struct membership_out out;
+
+    for (int i = 3; i < 6; i++) {
+        set(i, "replicas", "3");
+        world.node[i].has_disk = true;
+        start(i);
+        seeds(i, 3, 4);
+    }
+    pass(20 * SEC);
+    for (int i = 3; i < 6; i++) {
+        stop(i);
+    }
+    cluster_with_disks(3, "3", "all", false);
+    uint64_t cluster_id = world.node[0].view->quorum.ring.cluster;
+
+    for (int i = 0; i < 3; i++) {
+        stop(i);
+    }
+    start_with_all_seeds(3);
+    membership_set_search(world.node[3].control, SEARCH_MINORITY, world.now, &out);
+    obey(3, &out);
+    pass(60 * SEC);
+    cr_assert(serving(3));
+    for (int i = 0; i < 3; i++) {
+        start_with_all_seeds(i);
+        pass(5 * SEC);
+    }
+    pass(60 * SEC);
+    for (int i = 0; i < 4; i++) {
+        cr_expect(serving(i) && world.node[i].view->quorum.ring.cluster == cluster_id, "%d", i);
+    }
+}
+
 Test(membership_stopped, nodes_that_stopped_together_wait_for_all_and_no_longer_beside_an_empty_one)
 {
     for (int empty = 0; empty < 4; empty += 3) { /* the seed, and another node */
