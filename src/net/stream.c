@@ -200,7 +200,7 @@ stream_settle(struct stream *s, enum stream_flushed flushed)
     stream_watch(s, s->eof ? 0 : EV_READ);
 }
 
-static void
+void
 stream_turn_end(struct stream *s)
 {
     if (s->loop->batch == NULL || !stream_batch_add_sender(s->loop->batch, s)) {
@@ -220,7 +220,7 @@ stream_turn_sent(struct stream *s, ssize_t result)
             return;
         }
     }
-    stream_settle(s, result == 0 ? STREAM_EMPTY : stream_flush(s));
+    stream_settle(s, stream_flush(s));
 }
 
 /* Reads more of a large value straight into its pieces, and then its end.  Returns false if

@@ -49,7 +49,7 @@ struct stream_ops {
     int (*tx)(void *arg, struct iovec *iov, int max);
     /* The first n of those bytes were sent. */
     void (*tx_done)(void *arg, size_t n);
-    /* True if deferred input needs resume(). */
+    /* True if deferred input needs resume(), which may be NULL if that never happens. */
     bool (*has_work)(void *arg);
     void (*resume)(void *arg, usec_t now);
     /* Ends the work of this iteration.  False if out of memory, which closes the connection. */
@@ -102,6 +102,8 @@ void stream_start(struct stream *s, struct loop *loop, struct channel channel,
 /* Resumes I/O because the owner has output or accepts input again; ends with park().  May close
  * and free the stream.  Do not call from one of its callbacks. */
 void stream_push(struct stream *s);
+/* The same, but only sends: deferred input waits for its own turn. */
+void stream_turn_end(struct stream *s);
 /* Serves the input that has already arrived, then closes.  May free the stream. */
 void stream_drain(struct stream *s);
 /* Closes as if the socket had failed with this errno.  May free the stream. */

@@ -24,8 +24,7 @@ client_batch_may_tx(void *arg)
     size_t bytes = session_tx_bytes(c->session);
 
     return bytes > 0 && bytes <= STREAM_BATCH_BYTES &&
-           c->owner->worker->buffers.level == BUFFER_AMPLE && !c->has_held &&
-           !session_has_work(c->session);
+           c->owner->worker->buffers.level == BUFFER_AMPLE && !session_has_work(c->session);
 }
 
 bool

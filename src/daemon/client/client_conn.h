@@ -17,11 +17,12 @@ struct client_conn {
     struct conn_row *row;
     struct client_conns *owner;
     struct client_conn *next, *prev;
-    struct channel channel; /* until the stream has it */
+    struct client_conn *next_held; /* in client_conns.held */
+    struct channel channel;        /* until the stream has it */
     enum session_accepts accepts;
     enum client_phase phase;
     bool hidden;
-    bool has_held; /* its replies have waited for the links */
+    bool is_held; /* its replies wait for the links */
     bool is_gateway;
     bool has_small_input;              /* see overload_log_input_max() */
     uint8_t refused_sweeps;            /* since peer_auth has ceased to admit it */

@@ -10,6 +10,7 @@
 #include "daemon/peer/tls_handshakes.h"
 #include "net/listener.h"
 #include "net/stream.h"
+#include "net/stream_batch.h"
 #include "node/core/gateway_table.h"
 #include "node/core/overload_log.h"
 #include "node/core/worker.h"
@@ -68,13 +69,17 @@ client_survives_reset(void *arg)
     return session_survives_reset(((struct client_conn *)arg)->session);
 }
 
-/* Holds the replies to a node or gateway for one loop iteration if a link has unsent output.  That
- * may be the copy of a write, which a crash after the reply would lose. */
+/* Holds the replies to a node or gateway until the links have sent their output.  That may be the
+ * copy of a write, which a crash after the reply would lose. */
 static bool
 client_holds_replies(struct client_conn *c)
 {
-    c->has_held = !c->has_held && session_tx_precedes_links(c->session);
-    return c->has_held;
+    if (!c->is_held && session_tx_precedes_links(c->session)) {
+        c->is_held = true;
+        c->next_held = c->owner->held;
+        c->owner->held = c;
+    }
+    return c->is_held;
 }
 
 static int
@@ -91,13 +96,10 @@ client_tx_done(void *arg, size_t n)
     session_tx_done(((struct client_conn *)arg)->session, n);
 }
 
-/* Held replies count, so that the next iteration sends them even while the input is paused. */
 static bool
 client_has_work(void *arg)
 {
-    const struct client_conn *c = arg;
-
-    return c->has_held || session_has_work(c->session);
+    return session_has_work(((struct client_conn *)arg)->session);
 }
 
 static void
@@ -223,6 +225,12 @@ client_closed(void *arg, enum stream_end why)
         log_line(LOG_LEVEL_DEBUG, "clients: <%d closed%s", c->row->fd, end_words[why]);
     }
     PROBE(closed, all->worker->index, c->row->fd);
+    for (struct client_conn **at = &all->held; c->is_held; at = &(*at)->next_held) {
+        if (*at == c) {
+            *at = c->next_held;
+            break;
+        }
+    }
     session_free(c->session);
     conn_table_close(all->worker->node->conns, c->row);
     if (c->next != NULL) {
@@ -494,6 +502,22 @@ client_conns_push_watchers(struct client_conns *all)
         next = session_next_watcher(all->worker, s); /* a push may end this one */
         stream_push(&((struct client_conn *)session_driver(s))->stream);
     }
+}
+
+void
+client_conns_send_held(struct client_conns *all)
+{
+    (void)stream_batch_collect(all->loop, all->held->next_held != NULL);
+    /* A stream that closes may give the links new output, and then the others wait again. */
+    while (all->held != NULL && !session_tx_precedes_links(all->held->session)) {
+        struct client_conn *c = all->held;
+
+        all->held = c->next_held;
+        c->is_held = false;
+        stream_turn_end(&c->stream);
+    }
+    (void)stream_batch_collect(all->loop, false);
+    stream_batch_flush(all->loop);
 }
 
 void

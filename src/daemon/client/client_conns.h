@@ -33,6 +33,7 @@ struct client_conns {
     void (*left)(void *arg);
     void                  *arg;        /* not owned */
     struct client_conn    *first;      /* unordered list */
+    struct client_conn    *held;       /* those with replies that wait for the links */
     size_t                 count;      /* all connections */
     size_t                 peers;      /* connections from other nodes */
     struct tls_handshakes *handshakes; /* the thread for TLS handshakes, or NULL */
@@ -54,6 +55,8 @@ void client_conns_init(struct client_conns *all, struct worker *worker, struct l
 MUST_CHECK err_t client_conns_start_handshakes(struct client_conns *all);
 /* Sends pending lines to watchers.  Call at the end of a loop iteration. */
 void client_conns_push_watchers(struct client_conns *all);
+/* Sends the replies in all->held, which is not empty.  Call after link_io_turn_end(). */
+void client_conns_send_held(struct client_conns *all);
 /* Runs a session that has output or can resume. */
 void client_conns_push(struct session *s);
 /*

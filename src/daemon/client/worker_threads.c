@@ -300,6 +300,10 @@ thread_turn_end(void *arg)
     }
     thread_obey(t); /* before the links: drained clients may forward commands */
     link_io_turn_end(&t->links);
+    if (t->clients.held != NULL) {
+        client_conns_send_held(&t->clients);
+        link_io_turn_end(&t->links);
+    }
     thread_obey(t);
     if (t->worker->flash != NULL) {
         thread_drive_flash(t);
@@ -307,6 +311,7 @@ thread_turn_end(void *arg)
     if (wal_buffer_turn_end(t->worker)) { /* after all steps that may write */
         t->all->config.wal(t->all->config.arg);
     }
+    t->worker->wakes |= (uint64_t)(t->clients.held != NULL) << t->worker->index;
     worker_threads_wake(t->all, watches_take_ready(n->watches) | t->worker->wakes);
     t->worker->wakes = 0;
 

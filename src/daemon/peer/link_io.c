@@ -218,13 +218,6 @@ wire_has_work(void *arg)
     return false;
 }
 
-static void
-wire_resume(void *arg, usec_t now)
-{
-    (void)arg;
-    (void)now;
-}
-
 static bool
 wire_park(void *arg)
 {
@@ -267,7 +260,6 @@ static const struct stream_ops wire_ops = {
     .tx = wire_tx,
     .tx_done = wire_tx_done,
     .has_work = wire_has_work,
-    .resume = wire_resume,
     .park = wire_park,
     .is_over = wire_is_over,
     .closed = wire_closed,
@@ -516,7 +508,7 @@ links_exchange(struct link_io *all, struct peers *p)
 
         if (round == ROUNDS_MAX) {
             /* Still busy: poll other events without blocking, then continue. */
-            stream_batch_flush(all->config.loop);
+            (void)links_flush(all->config.loop, p);
             loop_wake(all->config.loop);
             return;
         }

@@ -15,52 +15,65 @@
 
 bool __wrap_session_tx_precedes_links(const struct session *s);
 
-/* A link has unsent output at all times. */
+static bool links_have_output = true;
+
 bool
 __wrap_session_tx_precedes_links(const struct session *s)
 {
-    return session_tx_bytes(s) > 0;
+    return links_have_output && session_tx_bytes(s) > 0;
 }
 
-static void
-stop_after_one_iteration(void *arg)
-{
-    loop_stop(arg);
-}
-
-/* A draining stream reads without an event, as one with buffered TLS records does. */
-Test(client_conns, held_reply_is_sent_in_the_next_iteration_although_input_is_paused)
+/* Adds a peer that has sent a ping.  *ret_fd is its end. */
+static struct client_conn *
+pinging_peer(struct client_conns *all, int *ret_fd)
 {
     static const struct conn_addr place = { .kind = CONN_UNIX };
-    struct loop loop = { .turn_end = stop_after_one_iteration, .arg = &loop };
-    struct client_conns all;
     struct channel channel;
     struct client_conn *c;
-    struct drive_node n;
     char frame[PEER_HEADER];
     int end[2];
+
+    cr_assert(eq(int, socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, end), 0));
+    channel = channel_of(end[1]);
+    c = client_new(all->worker->node, &channel, SESSION_PEER, &place, &place, all->loop->now);
+    cr_assert(c != NULL);
+    client_conns_add(all, c);
+    peer_write_header(&(struct peer_frame){ .type = PEER_PING }, frame);
+    cr_assert(eq(long, write(end[0], frame, sizeof frame), PEER_HEADER));
+    *ret_fd = end[0];
+    return c;
+}
+
+Test(client_conns, held_replies_follow_the_links_although_input_is_paused_or_a_peer_closes)
+{
+    struct loop loop = { 0 };
+    struct client_conns all;
+    struct client_conn *c[3];
+    struct drive_node n;
+    char frame[PEER_HEADER];
+    int fd[3];
 
     drive_node_init(&n, (const char *const[]){ NULL });
     cr_assert(eq(int, loop_init(&loop), ERR_OK));
     client_conns_init(&all, n.worker, &loop, NULL, NULL);
-    cr_assert(eq(int, socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, end), 0));
-    channel = channel_of(end[1]);
-    c = client_new(n.node, &channel, SESSION_PEER, &place, &place, loop.now);
-    cr_assert(c != NULL);
-    client_conns_add(&all, c);
-
-    peer_write_header(&(struct peer_frame){ .type = PEER_PING }, frame);
-    cr_assert(eq(long, write(end[0], frame, sizeof frame), PEER_HEADER));
-    client_conns_drain(&all, true);
-    cr_expect(eq(long, read(end[0], frame, sizeof frame), -1), "the pong is held");
+    for (int i = 0; i < 3; i++) {
+        c[i] = pinging_peer(&all, &fd[i]);
+    }
+    client_conns_drain(&all, true); /* reads without an event */
+    client_conns_send_held(&all);
+    cr_expect(eq(long, read(fd[0], frame, sizeof frame), -1), "the pong is held");
 
     n.worker->owes_max = PEER_HEADER; /* the pong pauses the input */
-    loop_wake(&loop);
-    loop_run(&loop);
-    cr_expect(eq(long, read(end[0], frame, sizeof frame), PEER_HEADER), "the pong is sent");
+    client_kill(c[1]);
+    links_have_output = false;
+    client_conns_send_held(&all);
+    for (int i = 0; i < 3; i++) {
+        cr_expect(eq(long, read(fd[i], frame, sizeof frame), i == 1 ? 0 : PEER_HEADER));
+        (void)close(fd[i]);
+    }
+    cr_expect(all.held == NULL);
 
     client_conns_fini(&all);
-    (void)close(end[0]);
     loop_fini(&loop);
     drive_node_fini(&n);
 }
