@@ -360,7 +360,7 @@ stream_batch_start(struct loop *loop, struct uring *ring)
     struct stream_batch *b = calloc(1, sizeof *b);
     char *room = malloc((size_t)READERS_MAX * ROOM_STRIDE); /* its pages are used on demand */
 
-    assert(loop->batch == NULL && ring != NULL);
+    assert(loop->batch == NULL);
     if (b == NULL || room == NULL) {
         free(b);
         free(room);

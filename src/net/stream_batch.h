@@ -27,7 +27,8 @@ struct stream;
 struct stream_batch;
 struct uring;
 
-/* Sets loop->batch. Stores ring; it must outlive the batch. Fails with ERR_NOMEM. */
+/* Sets loop->batch. Stores ring; it must outlive the batch. With NULL, each read and send is a
+ * system call, but the owners still prefetch together. Fails with ERR_NOMEM. */
 MUST_CHECK err_t stream_batch_start(struct loop *loop, struct uring *ring);
 /* All streams must be closed. No-op without a batch, like the next two. */
 void stream_batch_stop(struct loop *loop);

@@ -217,7 +217,7 @@ void
 uring_run(struct uring *r, enum uring_direction direction, struct uring_op *ops, unsigned count)
 {
     assert(count <= URING_OPS_MAX);
-    for (unsigned i = count > 1 ? ring_run(r, direction, ops, count) : 0; i < count; i++) {
+    for (unsigned i = r && count > 1 ? ring_run(r, direction, ops, count) : 0; i < count; i++) {
         op_run_plain(direction, &ops[i]);
     }
 }

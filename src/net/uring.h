@@ -33,7 +33,6 @@ struct uring *uring_new(void);
 void uring_free(struct uring *r);
 
 /* Runs up to URING_OPS_MAX operations in order, and sets their results. Raises no SIGPIPE. Uses
- * plain system calls for a single operation, and for those that the kernel has no memory to take.
- */
+ * plain system calls if r is NULL, for a single operation, and if the kernel lacks memory. */
 void uring_run(struct uring *r, enum uring_direction direction, struct uring_op *ops,
                unsigned count);

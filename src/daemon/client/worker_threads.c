@@ -474,7 +474,7 @@ thread_init(struct thread *t, struct worker_threads *all, struct uring *ring)
     t->loop.rest = thread_rest;
     t->loop.arg = t;
     e = loop_init(&t->loop);
-    if (!e && ring != NULL) {
+    if (!e) {
         e = stream_batch_start(&t->loop, ring);
     }
     if (e) {
