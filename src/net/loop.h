@@ -16,6 +16,7 @@
 #include <stdbool.h>
 
 #define LOOP_JOBS_USEC 150 /* after this time no further job begins before the next poll */
+#define LOOP_KEEPERS   61  /* a prime, because workers get descriptors in turn */
 
 /* Work that runs after the ready events.  Zeroed: idle. */
 struct loop_job {
@@ -24,6 +25,13 @@ struct loop_job {
 };
 
 struct stream_batch;
+struct tls;
+
+/* A busy TLS stream that keeps its buffers, see stream.h. */
+struct loop_keeper {
+    struct tls *tls; /* NULL: none */
+    usec_t read_at;
+};
 
 struct loop {
     struct ev_loop *ev;
@@ -44,6 +52,7 @@ struct loop {
     struct ev_check  check;
     struct ev_async  wake;
     _Atomic bool     stop;
+    struct loop_keeper keepers[LOOP_KEEPERS]; /* by descriptor */
 };
 
 /* Fails with ERR_NOMEM if the kernel gives no epoll or event descriptor. */

@@ -25,6 +25,28 @@ stream_channel(const struct stream *s)
     return (struct channel){ .fd = s->io.fd, .tls = s->tls };
 }
 
+static struct loop_keeper *
+stream_keeper(const struct stream *s)
+{
+    return &s->loop->keepers[(unsigned)s->io.fd % LOOP_KEEPERS];
+}
+
+static void
+stream_keep_buffers(const struct stream *s)
+{
+    struct loop_keeper *k = stream_keeper(s);
+
+    if (k->tls != NULL && k->tls != s->tls && s->loop->now - k->read_at >= USEC_PER_SEC) {
+        tls_keep_buffers(k->tls, false);
+        k->tls = NULL;
+    }
+    if (k->tls == NULL) {
+        k->tls = s->tls;
+        tls_keep_buffers(k->tls, true);
+    }
+    k->read_at = k->tls == s->tls ? s->loop->now : k->read_at;
+}
+
 static void
 stream_close(struct stream *s, enum stream_end why)
 {
@@ -37,6 +59,9 @@ stream_close(struct stream *s, enum stream_end why)
     ev_io_stop(s->loop->ev, &s->io);
     if (tls != NULL) {
         tls_close(tls);
+        if (stream_keeper(s)->tls == tls) {
+            stream_keeper(s)->tls = NULL;
+        }
     }
     (void)close(s->io.fd);
     s->io.fd = -1;
@@ -277,6 +302,9 @@ stream_read(struct stream *s)
         }
         return false;
     }
+    if (s->tls != NULL) {
+        stream_keep_buffers(s);
+    }
     n = s->has_input ? stream_batch_take(s->loop->batch, s, space)
                      : channel_recv(&c, space.iov_base, space.iov_len);
     if (n > 0) {
@@ -286,28 +314,18 @@ stream_read(struct stream *s)
         }
         return true;
     }
-    if (n == 0) {
-        s->eof = true;
-        s->ops->rx_end(s->arg);
-        return true;
-    }
-    if (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR) {
-        if (s->draining) {
-            s->eof = true;
-            s->ops->rx_end(s->arg);
-            return true;
+    if (n < 0 && errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR) {
+        if (!stream_survives(s)) {
+            stream_close(s, STREAM_RESET);
+            return false;
         }
-        /* Release the buffer from rx_space(). */
-        stream_turn_end(s);
+    } else if (n < 0 && !s->draining) {
+        stream_turn_end(s); /* releases the buffer from rx_space() */
         return false;
     }
-    if (stream_survives(s)) {
-        s->eof = true;
-        s->ops->rx_end(s->arg);
-        return true;
-    }
-    stream_close(s, STREAM_RESET);
-    return false;
+    s->eof = true;
+    s->ops->rx_end(s->arg);
+    return true;
 }
 
 bool

@@ -6,6 +6,9 @@
  * after the read, EV_WRITE is used only after a short write, and no read is made just for EAGAIN.
  * Streams that are ready together share these system calls if the loop has a stream_batch.h.
  *
+ * Up to LOOP_KEEPERS streams of a loop keep their TLS buffers between records.  Another stream
+ * replaces one that has read nothing for a second.  Many idle connections thus hold little memory.
+ *
  * Backpressure: while output is pending, the stream reads only if wants_more().  A client can thus
  * write a long pipeline before reading, up to the owner's limit.
  *

@@ -18,8 +18,7 @@
 struct input {
     struct input *next;
     struct stream *stream;
-    const char *bytes;
-    size_t len;
+    struct slice rest;
     bool may_continue; /* the read has filled its room */
 };
 
@@ -34,7 +33,8 @@ struct stream_batch {
     struct input current; /* of the stream that has its turn; the head of the list of leftovers */
     struct uring_op reads[READERS_MAX], sends[SENDERS_MAX];
     struct iovec read_spans[READERS_MAX], send_spans[SENDERS_MAX][SPANS];
-    char *room; /* for the reads */
+    char *room;    /* for the reads */
+    char *records; /* for the sends with TLS: up to SEND_BYTES each, without gaps */
 };
 
 /* -- sending ----------------------------------------------------------------------------------- */
@@ -48,11 +48,11 @@ sender_remove(struct stream_batch *b, struct stream *s)
     }
 }
 
-/* True if neither TLS nor a full socket is in the way. */
+/* True if neither a handshake nor a full socket is in the way. */
 static bool
 stream_is_plain(const struct stream *s)
 {
-    return s->tls == NULL && (s->io.events & EV_WRITE) == 0 && !s->spilling && !s->draining;
+    return (s->io.events & EV_WRITE) == 0 && !s->spilling && !s->draining && !stream_is_shaking(s);
 }
 
 bool
@@ -70,12 +70,31 @@ stream_batch_add_sender(struct stream_batch *b, struct stream *s)
     return s->sender != 0;
 }
 
+/* Encrypts the spans at *room, advances that, and tells the owner. The first span then has the
+ * records, or is empty. Returns 0 or -errno. */
+static ssize_t
+sender_seal(const struct stream *s, struct iovec *spans, int count, char **room)
+{
+    struct iovec records = { .iov_base = *room, .iov_len = SEND_BYTES };
+    ssize_t taken;
+
+    (void)stream_trim_spans(spans, &count, STREAM_BATCH_BYTES);
+    taken = tls_seal(s->tls, spans, count, &records);
+    spans[0] = records;
+    *room += records.iov_len;
+    if (taken > 0) {
+        s->ops->tx_done(s->arg, (size_t)taken);
+    }
+    return taken < 0 ? -errno : 0;
+}
+
 /* Sends, and tells the owners. Sets a result for each sender. No stream closes meanwhile, because
  * that could change the output of others. */
 static void
 senders_send(struct stream_batch *b, ssize_t results[SENDERS_MAX])
 {
     unsigned sender_of[SENDERS_MAX], count = 0;
+    char *room = b->records;
 
     for (unsigned i = 0; i < b->sender_count; i++) {
         const struct stream *s = b->senders[i];
@@ -83,6 +102,10 @@ senders_send(struct stream_batch *b, ssize_t results[SENDERS_MAX])
         int span_count = s != NULL ? s->ops->tx(s->arg, spans, SPANS) : 0;
 
         results[i] = 0;
+        if (span_count > 0 && s->tls != NULL) {
+            results[i] = sender_seal(s, spans, span_count, &room);
+            span_count = spans[0].iov_len > 0;
+        }
         if (span_count > 0) {
             (void)stream_trim_spans(spans, &span_count, SEND_BYTES);
             b->sends[count].fd = s->io.fd;
@@ -94,10 +117,13 @@ senders_send(struct stream_batch *b, ssize_t results[SENDERS_MAX])
     uring_run(b->ring, URING_SEND, b->sends, count);
     for (unsigned i = 0; i < count; i++) {
         const struct stream *s = b->senders[sender_of[i]];
+        size_t sent = b->sends[i].result > 0 ? (size_t)b->sends[i].result : 0;
 
         results[sender_of[i]] = b->sends[i].result;
-        if (b->sends[i].result > 0) {
-            s->ops->tx_done(s->arg, (size_t)b->sends[i].result);
+        if (s->tls == NULL && sent > 0) {
+            s->ops->tx_done(s->arg, sent);
+        } else if (s->tls != NULL && !tls_seal_end(s->tls, b->send_spans[i][0], sent)) {
+            results[sender_of[i]] = -ENOMEM;
         }
     }
 }
@@ -176,29 +202,44 @@ input_drop(struct stream_batch *b, struct input *in)
 static void
 input_keep(struct stream_batch *b)
 {
-    struct input *in = malloc(sizeof *in + b->current.len);
+    struct input *in = malloc(sizeof *in + b->current.rest.len);
 
     if (in == NULL) {
         stream_fail(b->current.stream, ENOMEM);
         return;
     }
     *in = b->current;
-    in->bytes = memcpy(in + 1, b->current.bytes, b->current.len);
+    in->rest.ptr = memcpy(in + 1, in->rest.ptr, in->rest.len);
     b->current.next = in;
     b->current.stream = NULL;
+}
+
+static ssize_t
+input_decrypt(struct stream_batch *b, struct input *in, struct iovec space)
+{
+    ssize_t n = tls_recv_from(in->stream->tls, &in->rest, space.iov_base, space.iov_len);
+    int error = errno;
+
+    if (in->rest.len == 0 || n == 0) {
+        input_drop(b, in);
+    }
+    errno = error;
+    return n;
 }
 
 ssize_t
 stream_batch_take(struct stream_batch *b, struct stream *s, struct iovec space)
 {
     struct input *in = input_find(b, s);
-    size_t n = in->len < space.iov_len ? in->len : space.iov_len;
+    size_t n = in->rest.len < space.iov_len ? in->rest.len : space.iov_len;
     ssize_t more = 0;
 
-    memcpy(space.iov_base, in->bytes, n);
-    in->bytes += n;
-    in->len -= n;
-    if (in->len == 0) {
+    if (s->tls != NULL) {
+        return input_decrypt(b, in, space);
+    }
+    memcpy(space.iov_base, in->rest.ptr, n);
+    in->rest = slice_from(in->rest, n);
+    if (in->rest.len == 0) {
         if (in->may_continue && n < space.iov_len) {
             /* After an error here, the next read finds the end of the input. */
             more = recv(s->io.fd, (char *)space.iov_base + n, space.iov_len - n, 0);
@@ -246,8 +287,7 @@ reader_turn(struct stream_batch *b, struct stream *s, const struct iovec *span, 
     if (result > 0) {
         s->has_input = true;
         b->current.stream = s;
-        b->current.bytes = span->iov_base;
-        b->current.len = (size_t)result;
+        b->current.rest = slice_of(span->iov_base, (size_t)result);
         b->current.may_continue = (size_t)result == span->iov_len;
     }
     if (s->job.prev == NULL) { /* else it has yielded, and runs after the others */
@@ -267,7 +307,7 @@ readers_prefetch(struct stream_batch *b, struct iovec *const *spans, const ssize
     for (unsigned i = 0; i < b->reader_count; i++) {
         const struct stream *s = b->readers[i];
 
-        if (results[i] > 0 && s->ops->preview != NULL &&
+        if (results[i] > 0 && s->tls == NULL && s->ops->preview != NULL &&
             s->ops->preview(s->arg, slice_of(spans[i]->iov_base, (size_t)results[i]))) {
             last = s;
         }
@@ -321,7 +361,7 @@ batch_on_last(struct ev_loop *ev, struct ev_check *w, int events)
 bool
 stream_batch_add_reader(struct stream_batch *b, struct stream *s)
 {
-    if (s->tls != NULL || s->ops->may_batch_rx == NULL) {
+    if (s->ops->may_batch_rx == NULL) {
         return false;
     }
     if (b->reader_count == 0) {
@@ -358,7 +398,8 @@ err_t
 stream_batch_start(struct loop *loop, struct uring *ring)
 {
     struct stream_batch *b = calloc(1, sizeof *b);
-    char *room = malloc((size_t)READERS_MAX * ROOM_STRIDE); /* its pages are used on demand */
+    size_t read_bytes = (size_t)READERS_MAX * ROOM_STRIDE;
+    char *room = malloc(read_bytes + (size_t)SENDERS_MAX * SEND_BYTES); /* used on demand */
 
     assert(loop->batch == NULL);
     if (b == NULL || room == NULL) {
@@ -369,6 +410,7 @@ stream_batch_start(struct loop *loop, struct uring *ring)
     b->loop = loop;
     b->ring = ring;
     b->room = room;
+    b->records = room + read_bytes;
     for (size_t i = 0; i < READERS_MAX; i++) {
         b->read_spans[i].iov_base = room + i * ROOM_STRIDE;
         b->read_spans[i].iov_len = STREAM_BATCH_BYTES;

@@ -8,9 +8,10 @@
  *   Bytes that an owner no longer accepts move to the heap, until it reads again.
  * - A stream with short output calls park() before the send. The owner thus keeps its bytes until
  *   tx_done() reports what the socket took, as if the socket had been full for a moment.
+ * - With TLS, the batch's memory holds records. Those that the socket refuses stay in the channel.
  *
- * A stream that is ready alone, uses TLS or has a full socket makes its own system calls. So does
- * any stream if its owner declines, see struct stream_ops.
+ * A stream that is ready alone, is in a handshake or has a full socket makes its own system calls.
+ * So does any stream if its owner declines, see struct stream_ops.
  *
  * All calls: the thread of the loop. Tested in t/unit/net/stream_batch.c.
  */

@@ -38,13 +38,14 @@ def ask_together(node, conns, requests, replies):
     return sum(conn.exact(len(reply)) != reply for conn, reply in zip(conns, replies))
 
 
-def exchange(node, name):
+def exchange(node, name, connect=None):
     values = [(b"%d," % i * SIZES[-1])[:SIZES[i % len(SIZES)]] for i in range(CLIENTS)]
     sets = [b"set k%d 0 0 %d\r\n%s\r\n" % (i, len(v), v) for i, v in enumerate(values)]
     gets = [b"get k%d\r\n" % i for i in range(CLIENTS)]
     hits = [b"VALUE k%d 0 %d\r\n%s\r\nEND\r\n" % (i, len(v), v) for i, v in enumerate(values)]
     with contextlib.ExitStack() as stack:
-        conns = [stack.enter_context(node.conn()) for _ in range(CLIENTS)]
+        conns = [stack.enter_context(connect(node) if connect else node.conn())
+                 for _ in range(CLIENTS)]
         for conn in conns:
             conn.ask(b"mn\r\n")
         tap.is_(ask_together(node, conns, sets, [b"STORED\r\n"] * CLIENTS), 0, name + ": sets")

@@ -12,6 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import tap  # noqa: E402
 from batches import CLIENTS, exchange, shown  # noqa: E402
 from server import PROGRAM, Server, program_exists  # noqa: E402
+from tls_world import WORLD, connect  # noqa: E402
 
 SYS_IO_URING_SETUP = 425
 IORING_SETUP_SUBMIT_ALL = 1 << 7
@@ -47,6 +48,12 @@ def both_paths_answer_alike():
             tap.is_(ring_operations(node) >= CLIENTS, is_used, setting + ": the ring is used")
 
 
+def tls_clients_share_the_ring():
+    with Server("-t", "1", "-r", "-Z", *WORLD.words()) as node:
+        exchange(node, "TLS", connect)
+        tap.is_(ring_operations(node) >= CLIENTS, is_available(), "TLS: the ring is used")
+
+
 if __name__ == "__main__":
     program_exists()
-    tap.run([both_paths_answer_alike])
+    tap.run([both_paths_answer_alike, tls_clients_share_the_ring])

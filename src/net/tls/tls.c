@@ -94,7 +94,13 @@ wire_read(BIO *b, char *room, int size)
     ssize_t n;
 
     BIO_clear_retry_flags(b);
-    if (t->closed) {
+    if (t->ahead.len > 0) {
+        size = t->ahead.len < (size_t)size ? (int)t->ahead.len : size;
+        memcpy(room, t->ahead.ptr, (size_t)size);
+        t->ahead = slice_from(t->ahead, (size_t)size);
+        return size;
+    }
+    if (t->closed && !t->filled) {
         BIO_set_retry_read(b);
         return -1;
     }
@@ -104,12 +110,14 @@ wire_read(BIO *b, char *room, int size)
     }
     /* On a blocking socket, EAGAIN means a timeout.  SIGSTOP and SIGCONT must not look like one. */
     do {
-        n = recv(t->fd, room, (size_t)size, 0);
+        n = recv(t->fd, room, (size_t)size, t->closed ? MSG_DONTWAIT : 0);
     } while (n < 0 && errno == EINTR);
-    t->ended = n == 0;
-    if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) {
-        BIO_set_retry_read(b);
+    t->filled = n == size;
+    if ((n <= 0 && t->closed) || (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))) {
+        BIO_set_retry_read(b); /* if the input has ended, the next call finds that */
+        return -1;
     }
+    t->ended = n == 0;
     return (int)n;
 }
 
@@ -186,6 +194,7 @@ tls_new(struct tls_context *c, int fd)
     t->starved = true;
     t->context = tls_context_share(c);
     SSL_set_app_data(t->ssl, t);
+    SSL_set_msg_callback_arg(t->ssl, t);
     SSL_set_bio(t->ssl, b, b);
     if (c->name != NULL && !name_expect(t->ssl, c->name, c->serves)) {
         t->failed = true;
@@ -336,7 +345,8 @@ tls_recv(struct tls *t, void *buf, size_t size)
     result = SSL_read_ex(t->ssl, buf, size, &n);
     /* Read all buffered records, so that the replies can be batched. */
     t->closed = true;
-    while (result == 1 && (total += n) < size && SSL_has_pending(t->ssl) == 1) {
+    while (result == 1 && (total += n) < size &&
+           (t->ahead.len > 0 || SSL_has_pending(t->ssl) == 1)) {
         n = 0;
         if (SSL_read_ex(t->ssl, (char *)buf + total, size - total, &n) != 1) {
             t->behind = tls_judge(t, 0, 0) == 0 || t->failed; /* the next call reports it */
@@ -346,6 +356,19 @@ tls_recv(struct tls *t, void *buf, size_t size)
     t->closed = false;
     result = tls_settle(t, result);
     return result == 1 ? (ssize_t)total : result;
+}
+
+ssize_t
+tls_recv_from(struct tls *t, struct slice *ahead, void *buf, size_t size)
+{
+    ssize_t n;
+
+    t->ahead = *ahead;
+    t->filled = false;
+    n = tls_recv(t, buf, size);
+    *ahead = t->ahead;
+    t->ahead.len = 0;
+    return n;
 }
 
 /* Returns the plaintext of the next record; copies it into room if it spans several iovecs. */
@@ -408,12 +431,13 @@ hand_over(struct tls *t)
 }
 
 ssize_t
-tls_send(struct tls *t, struct iovec *iov, int count)
+tls_seal(struct tls *t, struct iovec *iov, int count, struct iovec *room)
 {
-    char room[RECORD_MAX];
-    size_t done = 0;
+    char plain[RECORD_MAX];
+    size_t size = room->iov_len, done = 0;
     int flushed = tls_flush(t), result = 1;
 
+    room->iov_len = 0;
     if (flushed != 1) {
         errno = flushed == 0 ? EAGAIN : errno;
         return -1;
@@ -426,7 +450,7 @@ tls_send(struct tls *t, struct iovec *iov, int count)
     }
     errno = 0;
     while (result == 1 && done < SEND_MAX) {
-        struct slice part = record_gather(iov, count, done, room);
+        struct slice part = record_gather(iov, count, done, plain);
         size_t n = 0;
 
         if (part.len == 0) {
@@ -435,8 +459,40 @@ tls_send(struct tls *t, struct iovec *iov, int count)
         result = SSL_write_ex(t->ssl, part.ptr, part.len, &n);
         done += n;
     }
+    if (result == 1 && t->unsent.len == 0 && wire.len > 0 && wire.len <= size) {
+        memcpy(room->iov_base, wire.bytes, wire.len);
+        room->iov_len = wire.len;
+        wire.len = 0;
+    }
     result = tls_settle(t, result);
     return result == 1 ? (ssize_t)done : -1;
+}
+
+bool
+tls_seal_end(struct tls *t, struct iovec records, size_t sent)
+{
+    return sent == records.iov_len ||
+           buf_add(&t->unsent, (char *)records.iov_base + sent, records.iov_len - sent);
+}
+
+ssize_t
+tls_send(struct tls *t, struct iovec *iov, int count)
+{
+    return tls_seal(t, iov, count, &(struct iovec){ 0 });
+}
+
+void
+tls_keep_buffers(struct tls *t, bool keeps)
+{
+    if (keeps) {
+        (void)SSL_clear_mode(t->ssl, SSL_MODE_RELEASE_BUFFERS);
+        return;
+    }
+    (void)SSL_set_mode(t->ssl, SSL_MODE_RELEASE_BUFFERS);
+    /* Not within a record, which OpenSSL before 3.0.14 does not check (CVE-2024-4741). */
+    if (SSL_has_pending(t->ssl) == 0 && strcmp(SSL_rstate_string(t->ssl), "RH") == 0) {
+        (void)SSL_free_buffers(t->ssl);
+    }
 }
 
 bool

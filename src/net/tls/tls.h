@@ -12,6 +12,7 @@
 #pragma once
 #include "base/cert_chain.h"
 #include "base/err.h"
+#include "base/slice.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -96,6 +97,17 @@ ssize_t tls_send(struct tls *t, struct iovec *iov, int count);
 int tls_flush(struct tls *t);
 bool tls_is_sent(const struct tls *t);
 bool tls_has_more(const struct tls *t);
+
+/* As tls_recv(), but first consumes *ahead: bytes that the caller has read from the socket. */
+ssize_t tls_recv_from(struct tls *t, struct slice *ahead, void *buf, size_t size);
+/* As tls_send(), but writes the records to *room and shortens it to them.  The caller sends them,
+ * and calls tls_seal_end() next.  With kTLS or too little room, it sends and empties *room. */
+ssize_t tls_seal(struct tls *t, struct iovec *iov, int count, struct iovec *room);
+/* Buffers those records from byte `sent` on, for tls_flush().  False if out of memory. */
+MUST_CHECK bool tls_seal_end(struct tls *t, struct iovec records, size_t sent);
+/* Keeps OpenSSL's two buffers of 17 KB between records, or frees them.  By default, OpenSSL
+ * allocates, wipes and frees one for each record. */
+void tls_keep_buffers(struct tls *t, bool keeps);
 
 /* True if the handshake has succeeded. */
 bool tls_is_up(const struct tls *t);

@@ -293,10 +293,9 @@ wants_keys(const uint8_t *message, size_t len)
 static void
 on_message(int sent, int version, int type, const void *bytes, size_t len, SSL *ssl, void *arg)
 {
-    struct tls *t = SSL_get_app_data(ssl);
+    struct tls *t = arg;
 
     (void)version;
-    (void)arg;
     if (sent) {
         t->records += type == SSL3_RT_HEADER;
     } else if (type == SSL3_RT_HANDSHAKE && t->up) {

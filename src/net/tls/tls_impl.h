@@ -31,8 +31,10 @@ struct tls {
     bool          starved; /* OpenSSL needs more input from the socket, or has read the end */
     bool          behind;  /* EOF or an error followed the last data and is not yet reported */
     unsigned long error;
-    bool          closed;  /* socket reads are suspended; only buffered input is used */
+    bool          closed;  /* socket reads are suspended, unless filled is set */
+    bool          filled;  /* the last read has filled its room, so the socket may have more */
     bool          ended;   /* the socket is at EOF */
+    struct slice  ahead;   /* records that precede the socket's, during tls_recv_from() */
     int           asides;  /* control messages since the output was last empty */
     uint64_t      key;     /* id of the pre-shared key */
     char         *tenant;  /* see tls_tenant(); NULL: none */

@@ -6,6 +6,8 @@
 
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <openssl/crypto.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -16,6 +18,7 @@
 struct echo {
     struct stream stream;
     int peer;
+    struct channel far; /* with TLS: the peer */
     char out[ROOM];
     size_t out_len;
     size_t room; /* of rx_space() */
@@ -197,6 +200,7 @@ end(void)
         if (!e->is_closed) {
             stream_kill(&e->stream);
         }
+        tls_free(e->far.tls);
     }
     stream_batch_stop(&loop);
     loop_fini(&loop);
@@ -414,4 +418,181 @@ Test(stream_batch, collected_pushes_are_sent_by_the_flush)
     cr_expect_eq(count_answered(), STREAMS - URING_OPS_MAX, "those that the batch has no room for");
     stream_batch_flush(&loop);
     cr_expect_eq(count_answered(), URING_OPS_MAX);
+}
+
+/* -- with TLS ---------------------------------------------------------------------------------- */
+
+#define BUFFER_MIN 16384 /* bytes of OpenSSL's buffer for a record */
+
+static unsigned buffers_made;
+
+/* Replaces the function that libssl calls.  It is too late for CRYPTO_set_mem_functions(). */
+void *
+CRYPTO_malloc(size_t n, const char *file, int line)
+{
+    (void)file;
+    (void)line;
+    buffers_made += n >= BUFFER_MIN;
+    return malloc(n);
+}
+
+static bool
+key_find(void *arg, uint64_t id, const char *tenant, unsigned char key[TLS_KEY])
+{
+    (void)arg;
+    (void)tenant;
+    memset(key, 'k', TLS_KEY);
+    return id == 1;
+}
+
+static bool
+key_first(void *arg, uint64_t *ret_id, unsigned char key[TLS_KEY])
+{
+    *ret_id = 1;
+    return key_find(arg, 1, "", key);
+}
+
+static struct tls *
+tls_start(int fd, bool serves)
+{
+    struct tls_config config = { .serves = serves,
+                                 .fast_groups = true,
+                                 .keys = { key_find, key_first, NULL } };
+    struct tls_context *context = NULL;
+    struct tls *t;
+
+    cr_assert_eq(tls_context_new(&config, &context, NULL), ERR_OK);
+    t = tls_new(context, fd);
+    tls_context_free(context);
+    return t;
+}
+
+static void
+echo_encrypt(struct echo *e)
+{
+    e->stream.tls = tls_start(e->stream.io.fd, true);
+    e->far = (struct channel){ e->peer, tls_start(e->peer, false) };
+    for (int i = 0; tls_handshake(e->far.tls) != 1 || stream_is_shaking(&e->stream); i++) {
+        cr_assert_lt(i, 10);
+        turn();
+    }
+}
+
+static void
+start_encrypted(unsigned count)
+{
+    start();
+    for (unsigned i = 0; i < count; i++) {
+        echo_encrypt(&echoes[i]);
+    }
+    memset(runs, 0, sizeof runs);
+    memset(operations, 0, sizeof operations);
+}
+
+static void
+say(struct echo *e, const char *text)
+{
+    cr_assert_eq(channel_send_all(&e->far, slice_of(text, strlen(text))), 0);
+}
+
+static bool
+hears(struct echo *e, const char *text)
+{
+    static char got[ROOM];
+    ssize_t n = channel_recv(&e->far, got, sizeof got);
+
+    return n > 0 && slice_is(slice_of(got, (size_t)n), text);
+}
+
+/* Returns the number of buffers that the stream allocates for one echo. */
+static unsigned
+echo_buffers(struct echo *e)
+{
+    unsigned made;
+
+    say(e, "echo");
+    buffers_made = 0;
+    turn();
+    made = buffers_made;
+    cr_assert(hears(e, "echo"));
+    return made;
+}
+
+Test(stream_batch, encrypted_streams_share_one_read_and_one_send)
+{
+    start_encrypted(2);
+    say(&echoes[0], "one record, ");
+    say(&echoes[0], "and another");
+    say(&echoes[1], "second stream");
+    turn();
+    cr_expect(hears(&echoes[0], "one record, and another") && hears(&echoes[1], "second stream"));
+    cr_expect(runs[URING_RECEIVE] == 1 && operations[URING_RECEIVE] == 2);
+    cr_expect(runs[URING_SEND] == 1 && operations[URING_SEND] == 2);
+    cr_expect_eq(previewed, 0);
+}
+
+Test(stream_batch, records_beyond_the_owners_room_arrive_in_order)
+{
+    start_encrypted(2);
+    echoes[0].room = 3;
+    say(&echoes[0], "first, ");
+    say(&echoes[0], "second");
+    say(&echoes[1], "other");
+    turn();
+    cr_expect(hears(&echoes[0], "first, second") && hears(&echoes[1], "other"));
+}
+
+Test(stream_batch, records_that_a_full_socket_refuses_are_sent_later)
+{
+    static char junk[4096];
+    size_t filled = 0;
+    ssize_t n;
+
+    start_encrypted(2);
+    while ((n = send(echoes[0].stream.io.fd, junk, sizeof junk, 0)) > 0) {
+        filled += (size_t)n;
+    }
+    say(&echoes[0], "waits");
+    say(&echoes[1], "passes");
+    turn();
+    cr_expect(hears(&echoes[1], "passes") && operations[URING_SEND] == 2);
+    while (filled > 0) {
+        filled -=
+            (size_t)recv(echoes[0].peer, junk, filled < sizeof junk ? filled : sizeof junk, 0);
+    }
+    turn();
+    cr_expect(hears(&echoes[0], "waits"));
+}
+
+Test(stream_batch, records_that_have_all_arrived_are_read_in_one_turn)
+{
+    static char text[ROOM - 100];
+
+    start_encrypted(1);
+    say(&echoes[0], memset(text, 'x', sizeof text - 1));
+    turn();
+    cr_expect(echoes[0].reads == 1 && hears(&echoes[0], text));
+}
+
+Test(stream_batch, busy_stream_keeps_its_buffers_until_it_is_idle_and_another_needs_its_place)
+{
+    struct echo *first = &echoes[0], *rival = &echoes[1];
+
+    start_encrypted(1);
+    while ((rival->stream.io.fd - first->stream.io.fd) % LOOP_KEEPERS != 0) {
+        cr_assert_lt(++rival, echoes + STREAMS);
+    }
+    echo_encrypt(rival);
+    (void)echo_buffers(first);
+    now += USEC_PER_SEC - 1;
+    cr_expect_eq(echo_buffers(rival), 2);
+    cr_expect_eq(echo_buffers(rival), 2);
+    cr_expect_eq(echo_buffers(first), 0);
+    now += USEC_PER_SEC;
+    (void)echo_buffers(rival);
+    cr_expect_eq(echo_buffers(rival), 0);
+    cr_expect_eq(echo_buffers(first), 2, "it has freed both");
+    stream_kill(&rival->stream);
+    (void)echo_buffers(first);
+    cr_expect_eq(echo_buffers(first), 0, "a closed stream leaves its place at once");
 }
