@@ -51,7 +51,9 @@ worker_free(struct worker *w)
     stats_member_poll(w); /* the daemon has ended all requests */
     freelist_fini(&w->upload_spare);
     fair_queue_wake_all(w); /* frees the places of closed clients */
-    freelist_fini(&w->deferred_spare);
+    for (unsigned i = 0; i < DEFERRED_CLASSES; i++) {
+        freelist_fini(&w->deferred_spare[i]);
+    }
     freelist_fini(&w->fair.spare_groups);
     replyq_pool_fini(&w->replyq);
     flash_reader_fini(w);

@@ -4,7 +4,8 @@
 
 #include <assert.h>
 
-#define SPARE_MAX 4096u /* states per worker: 2.5 MiB */
+#define SPARE_MAX   4096u        /* states of the first class per worker: 2.5 MiB */
+#define SPARE_BYTES (320u << 10) /* of each further class */
 
 struct replyq_segment *
 deferred_reserve(struct client *client)
@@ -44,21 +45,23 @@ deferred_new(struct client *client, enum deferred_reason reason,
              const struct deferred_target *target, size_t bytes)
 {
     struct deferred_target to = target ? *target : (struct deferred_target){ 0 };
-    bool reserves = !to.slot && !to.is_peer, is_pooled = bytes <= DEFERRED_POOLED_BYTES;
+    bool reserves = !to.slot && !to.is_peer;
+    unsigned id = freelist_class(bytes, DEFERRED_POOLED_BYTES, DEFERRED_CLASSES);
     struct deferred *deferred;
 
     if (reserves && (to.slot = deferred_reserve(client)) == NULL) {
         return NULL;
     }
-    deferred = is_pooled ? freelist_alloc(&client->worker->deferred_spare, DEFERRED_POOLED_BYTES)
-                         : malloc(bytes);
+    deferred = id < DEFERRED_CLASSES ? freelist_alloc(&client->worker->deferred_spare[id],
+                                                      DEFERRED_POOLED_BYTES << id)
+                                     : malloc(bytes);
     if (!deferred) {
         if (reserves) {
             replyq_fill(&client->out, to.slot, NULL, 0);
         }
         return NULL;
     }
-    *deferred = (struct deferred){ .target = to, .is_pooled = is_pooled };
+    *deferred = (struct deferred){ .target = to, .size_class = (uint8_t)id };
     deferred_attach(deferred, client, reason);
     return deferred;
 }
@@ -66,9 +69,12 @@ deferred_new(struct client *client, enum deferred_reason reason,
 void
 deferred_free(struct worker *w, struct deferred *deferred)
 {
+    unsigned id = deferred->size_class;
+
     deferred_detach(deferred);
-    if (deferred->is_pooled) {
-        freelist_release(&w->deferred_spare, deferred, SPARE_MAX);
+    if (id < DEFERRED_CLASSES) {
+        freelist_release(&w->deferred_spare[id], deferred,
+                         id == 0 ? SPARE_MAX : SPARE_BYTES / (DEFERRED_POOLED_BYTES << id));
     } else {
         free(deferred);
     }

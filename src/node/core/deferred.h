@@ -13,7 +13,7 @@
 #pragma once
 #include "node/core/client.h"
 
-#define DEFERRED_POOLED_BYTES 640u /* a state up to this size is recycled */
+#define DEFERRED_POOLED_BYTES 640u /* of the first class of states, which has most spares */
 
 /* A reply as it is sent. */
 struct deferred_text {

@@ -26,11 +26,13 @@ struct deferred_target {
     uint16_t result;             /* of a quiet command: peer_entry_result(); else 0 */
 };
 
+#define DEFERRED_CLASSES 8u /* of recycled states; each is twice as large as the one before */
+
 /* The first member of a reason's own state. */
 struct deferred {
     struct deferred *next, **back; /* in the client's list, newest first */
     struct client *client;         /* NULL: the client has closed, and the target is invalid */
     struct deferred_target target;
     enum deferred_reason reason;
-    bool is_pooled;
+    uint8_t size_class;
 };

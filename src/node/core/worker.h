@@ -11,6 +11,7 @@
 #include "base/sampler.h"
 #include "cluster/view.h"
 #include "node/core/blocked_reason.h"
+#include "node/core/deferred_reason.h"
 #include "node/core/latency.h"
 #include "node/core/node.h"
 #include "node/core/replyq.h"
@@ -128,8 +129,9 @@ struct worker {
     struct conn_addr      script_client; /* the last one that has sent a Redis script, */
     bool                  has_script;    /* ... until the driver has logged it */
     struct replyq_pool    replyq;     /* spare segments of reply queues */
-    struct freelist       upload_spare;
-    struct freelist       deferred_spare;
+    struct freelist       upload_spare, frame_spare;
+    struct freelist       sent_value_spare, applied_value_spare; /* for replicated long values */
+    struct freelist       deferred_spare[DEFERRED_CLASSES];
     uint64_t              slept_view; /* view number at a stall. The node may have been declared
                                          dead, so it waits for a newer view */
     usec_t                slept_until; /* ... or until then */

@@ -116,7 +116,7 @@ Test(deferred, sum_alone_is_no_event_to_wait_for)
     deferred_free(node.worker, sum);
 }
 
-Test(deferred, small_state_is_recycled_for_any_reason_and_a_large_one_is_not)
+Test(deferred, state_is_recycled_for_any_reason_within_its_size_class)
 {
     struct deferred *small = defer(DEFERRED_FSYNC), *large;
 
@@ -124,7 +124,8 @@ Test(deferred, small_state_is_recycled_for_any_reason_and_a_large_one_is_not)
     large = deferred_new(&client, DEFERRED_REPLICAS, NULL, DEFERRED_POOLED_BYTES + 1);
     cr_assert(large != NULL && large != small);
     deferred_free(node.worker, large);
-    cr_expect(eq(uint, node.worker->deferred_spare.count, 1));
+    cr_expect(deferred_new(&client, DEFERRED_FLASH, NULL, 2 * DEFERRED_POOLED_BYTES) == large);
+    deferred_free(node.worker, large);
     cr_expect(defer(DEFERRED_REPLICAS) == small);
     deferred_free(node.worker, small);
 }

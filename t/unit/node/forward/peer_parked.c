@@ -19,6 +19,18 @@ static struct flash_rig rig[NODES];
 static struct drive writer, reader;
 static char key[NODES][64], small[64]; /* by their primary; that of small is FULL */
 
+static unsigned allocations; /* of at least 4000 bytes */
+
+void *__real_malloc(size_t n);
+void *__wrap_malloc(size_t n);
+
+void *
+__wrap_malloc(size_t n)
+{
+    allocations += n >= 4000;
+    return __real_malloc(n);
+}
+
 static void
 pump(void)
 {
@@ -77,12 +89,29 @@ room_make(void)
     pump();
 }
 
+/* Writes at FULL until a write waits for room. */
+static void
+room_fill(void)
+{
+    int64_t waits = drive_metric(&m.node[FULL], M_FLASH_WRITER_WAITS);
+    static unsigned count;
+    struct drive filler;
+    char name[64];
+
+    mesh_client(&m, FULL, &filler);
+    rig[FULL].holds_writer = true;
+    while (drive_metric(&m.node[FULL], M_FLASH_WRITER_WAITS) == waits) {
+        cr_assert_lt(count, 10000);
+        mesh_key(&m, FULL, "filler", count++, name);
+        set(&filler, name, 15000);
+    }
+    drive_fini(&filler);
+}
+
 static void
 begin(void)
 {
     const char *const options[] = { "memory_limit=16m", "write_level=all", NULL };
-    char name[64];
-    struct drive filler;
 
     for (; m.count < NODES; m.count++) {
         flash_rig_init(&rig[m.count], &m.node[m.count], 32 << 20, options);
@@ -95,18 +124,11 @@ begin(void)
     mesh_key(&m, FULL, "small", 0, small);
     mesh_client(&m, FRONT, &writer);
     mesh_client(&m, FRONT, &reader);
-    mesh_client(&m, FULL, &filler);
     set(&writer, small, 1);
     expect(&writer, "STORED\r\n");
     set(&writer, key[FULL], 5000); /* its class has a page */
     expect(&writer, "STORED\r\n");
-    rig[FULL].holds_writer = true;
-    for (unsigned i = 0; drive_metric(&m.node[FULL], M_FLASH_WRITER_WAITS) == 0; i++) {
-        cr_assert_lt(i, 10000);
-        mesh_key(&m, FULL, "filler", i, name);
-        set(&filler, name, 15000);
-    }
-    drive_fini(&filler);
+    room_fill();
 }
 
 static void
@@ -134,6 +156,20 @@ Test(peer_parked, reads_pass_a_write_that_waits_for_room)
     room_make();
     expect(&writer, "STORED\r\nHD s4000\r\n");
     cr_expect_eq(drive_metric(&m.node[FULL], M_EVICTIONS), 0);
+}
+
+Test(peer_parked, write_takes_the_memory_of_an_earlier_one)
+{
+    set(&writer, key[FULL], 4000);
+    room_make();
+    expect(&writer, "STORED\r\n");
+    room_fill();
+    allocations = 0;
+    set(&writer, key[FULL], 4000);
+    expect(&writer, "");
+    cr_expect_eq(allocations, 0);
+    room_make();
+    expect(&writer, "STORED\r\n");
 }
 
 Test(peer_parked, reads_pass_copies_that_wait_for_room)
