@@ -4,6 +4,8 @@
 
 #define OWN_ROOM (16u << 10) /* bytes; minimum room for a read into own */
 #define OWN_STEP (2u << 20)  /* bytes; its largest growth, so that it stays within the budget */
+#define POOLED   (96u << 10) /* bytes; the longest frame, consumed input before it, and OWN_ROOM */
+#define POOL_MAX 8u
 
 /* Makes the capacity exactly cap bytes. Doubling would waste up to half of the node's budget. */
 static bool
@@ -18,13 +20,14 @@ own_resize(struct buf *b, size_t cap)
     return ptr != NULL;
 }
 
-/* Copies the remainder to a buffer of its size. */
+/* Copies the remainder to a buffer of the pool, or of its size. */
 static bool
-rest_copy(struct recvbuf *in)
+rest_copy(struct recvbuf *in, struct freelist *pool)
 {
-    struct buf fresh = { 0 };
+    struct buf fresh = { .ptr = pool ? freelist_alloc(pool, POOLED) : NULL };
 
-    if ((in->rest.len > RECVBUF_GATHER_MAX && !own_resize(&fresh, in->rest.len)) ||
+    fresh.cap = fresh.ptr ? POOLED : 0;
+    if ((!fresh.ptr && in->rest.len > RECVBUF_GATHER_MAX && !own_resize(&fresh, in->rest.len)) ||
         !buf_add(&fresh, in->rest.ptr, in->rest.len)) {
         return false;
     }
@@ -39,14 +42,14 @@ struct iovec
 recvbuf_space(struct recvbuf *in, char *rx, size_t size)
 {
     assert(RECVBUF_GATHER_MAX < size);
-    if (in->rest.len <= RECVBUF_GATHER_MAX) {
+    if (in->rest.len <= RECVBUF_GATHER_MAX && in->own.cap != POOLED) {
         if (in->rest.len > 0 && !in->is_own && in->rest.ptr != rx) {
             memmove(rx, in->rest.ptr, in->rest.len);
             in->rest.ptr = rx;
         }
         return (struct iovec){ .iov_base = rx + in->rest.len, .iov_len = size - in->rest.len };
     }
-    if (!in->is_own && !rest_copy(in)) {
+    if (!in->is_own && !rest_copy(in, NULL)) {
         return (struct iovec){ 0 };
     }
     /* Moving a long remainder after each command would take quadratic time. */
@@ -68,7 +71,7 @@ recvbuf_space(struct recvbuf *in, char *rx, size_t size)
 void
 recvbuf_received(struct recvbuf *in, char *rx, size_t n)
 {
-    if (in->rest.len > RECVBUF_GATHER_MAX) {
+    if (in->rest.len > RECVBUF_GATHER_MAX || in->own.cap == POOLED) {
         assert(in->is_own && in->rest.len <= in->own.len && n <= in->own.cap - in->own.len);
         in->own.len += n;
         in->rest.len += n;
@@ -83,8 +86,15 @@ recvbuf_received(struct recvbuf *in, char *rx, size_t n)
 }
 
 bool
-recvbuf_detach(struct recvbuf *in)
+recvbuf_detach(struct recvbuf *in, struct freelist *pool)
 {
+    if (in->own.cap == POOLED && pool) {
+        if (in->rest.len > 0) {
+            return true;
+        }
+        freelist_release(pool, in->own.ptr, POOL_MAX);
+        in->own = (struct buf){ 0 };
+    }
     if (in->rest.len == 0) {
         recvbuf_clear(in);
         return true;
@@ -93,7 +103,7 @@ recvbuf_detach(struct recvbuf *in)
     if (in->is_own && (in->own.cap <= RECVBUF_GATHER_MAX || in->rest.len > in->own.cap / 4)) {
         return true;
     }
-    return rest_copy(in);
+    return rest_copy(in, pool);
 }
 
 void

@@ -10,6 +10,7 @@
 #pragma once
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/freelist.h"
 #include "base/slice.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -29,6 +30,7 @@ struct recvbuf {
 struct iovec recvbuf_space(struct recvbuf *in, char *rx, size_t size);
 /* Reports n bytes read into that space. */
 void recvbuf_received(struct recvbuf *in, char *rx, size_t n);
-/* Moves the remainder out of the worker's buffer. Returns false, unchanged, if out of memory. */
-MUST_CHECK bool recvbuf_detach(struct recvbuf *in);
+/* Moves the remainder out of the worker's buffer. Returns false, unchanged, if out of memory.
+ * pool: spare buffers with room for any frame, if the remainder is less than a frame; else NULL. */
+MUST_CHECK bool recvbuf_detach(struct recvbuf *in, struct freelist *pool);
 void recvbuf_clear(struct recvbuf *in);

@@ -93,7 +93,7 @@ link_rx(struct link *l, size_t n, usec_t now)
 bool
 link_park(struct link *l)
 {
-    return recvbuf_detach(&l->in);
+    return recvbuf_detach(&l->in, &l->peers->worker->frame_spare);
 }
 
 int

@@ -318,10 +318,10 @@ bool
 session_park(struct session *s)
 {
     struct client *d = &s->client_state;
-    bool ok = true;
+    bool ok = true, is_in_frame = d->serve && (d->waiting || d->in.rest.len == 0);
 
     assert(!worker_session(d->worker) || worker_session(d->worker) == s);
-    if (!recvbuf_detach(&d->in)) {
+    if (!recvbuf_detach(&d->in, is_in_frame ? &d->worker->frame_spare : NULL)) {
         client_fail(d, M_READ_BUF_OOM);
         dispatch_reap(d);
         ok = false;
