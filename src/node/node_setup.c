@@ -51,6 +51,8 @@ worker_free(struct worker *w)
     stats_member_poll(w); /* the daemon has ended all requests */
     freelist_fini(&w->upload_spare);
     freelist_fini(&w->frame_spare);
+    freelist_fini(&w->sent_value_spare);
+    freelist_fini(&w->applied_value_spare);
     fair_queue_wake_all(w); /* frees the places of closed clients */
     for (unsigned i = 0; i < DEFERRED_CLASSES; i++) {
         freelist_fini(&w->deferred_spare[i]);

@@ -130,6 +130,7 @@ struct worker {
     bool                  has_script;    /* ... until the driver has logged it */
     struct replyq_pool    replyq;     /* spare segments of reply queues */
     struct freelist       upload_spare, frame_spare;
+    struct freelist       sent_value_spare, applied_value_spare; /* for replicated long values */
     struct freelist       deferred_spare[DEFERRED_CLASSES];
     uint64_t              slept_view; /* view number at a stall. The node may have been declared
                                          dead, so it waits for a newer view */

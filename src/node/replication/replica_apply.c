@@ -195,7 +195,8 @@ value_begin(struct worker *w, struct replica_apply *in, const struct source *fro
         .cas = r->cas,
         .key_binary = r->key_binary,
     };
-    struct replica_apply_value *v = in->count < VALUES_MAX ? malloc(sizeof *v) : NULL;
+    struct replica_apply_value *v =
+        in->count < VALUES_MAX ? freelist_alloc(&w->applied_value_spare, sizeof *v) : NULL;
     struct item *item = v && value_fits(w->node, &spec) ? store_begin(w->ctx, &spec) : NULL;
 
     if (!item) {
@@ -544,7 +545,7 @@ value_end(struct worker *w, struct replica_apply *in, struct replica_apply_value
         }
         foreign_record_hide(w, v->record.key);
     }
-    free(v);
+    freelist_release(&w->applied_value_spare, v, VALUES_MAX);
 }
 
 static bool

@@ -14,9 +14,8 @@
 #include "node/wal/wal_buffer.h"
 #include "proto/record_codec.h"
 
-#include <stdlib.h>
-
 #define TOUCH_VALUE_MIN   64u /* bytes; a shorter value goes with its touch */
+#define VALUES_SPARE      256u
 #define PREFERRED_READS   2u
 #define RELAYS_UNREAD_MAX 16u
 
@@ -33,7 +32,7 @@ struct replicate_value {
 static bool
 values_add(struct request *frame, struct item *pinned)
 {
-    struct replicate_value *v = malloc(sizeof *v);
+    struct replicate_value *v = freelist_alloc(&frame->peers->worker->sent_value_spare, sizeof *v);
 
     if (!v) {
         return false;
@@ -52,7 +51,7 @@ values_drop(struct request *frame)
 
         frame->values = v->next;
         store_unpin(frame->peers->worker->ctx, v->item);
-        free(v);
+        freelist_release(&frame->peers->worker->sent_value_spare, v, VALUES_SPARE);
     }
 }
 

@@ -240,6 +240,35 @@ Test(session_allocs, a_request_to_another_node_allocates_nothing)
     cluster_end();
 }
 
+/* Reads end within frames, as they do on a socket. */
+Test(session_allocs, a_replicated_long_value_allocates_nothing)
+{
+    struct drive *client = &many.client[0];
+    struct buf in = { 0 };
+    unsigned before = 0;
+
+    for (; many.mesh.count < 2; many.mesh.count++) {
+        drive_node_init(&many.mesh.node[many.mesh.count], NULL);
+    }
+    many.mesh.replicas = 2;
+    many.mesh.piece = 17000;
+    mesh_start(&many.mesh);
+    mesh_client(&many.mesh, 0, client);
+    mesh_key(&many.mesh, 0, "own", 0, many.own);
+    cr_assert(buf_printf(&in, "set %s 0 0 100000\r\n%100000d\r\n", many.own, 7));
+    for (int i = 0; i < 110; i++) {
+        before = i == 10 ? calls : before;
+        client->got.len = 0;
+        mesh_say(&many.mesh, client, in.ptr, in.len, DRIVE_ALL);
+        mesh_pump(&many.mesh);
+    }
+    cr_expect(eq(u32, calls - before, 0));
+    cr_expect(eq(i64, drive_metric(&many.mesh.node[0], M_COPIES_SENT), 110));
+    buf_free(&in);
+    drive_fini(client);
+    mesh_fini(&many.mesh);
+}
+
 /* A stream of large values takes its bookkeeping from the worker. */
 Test(session_allocs, a_streamed_value_allocates_nothing)
 {
