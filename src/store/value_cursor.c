@@ -169,22 +169,10 @@ static __attribute__((noinline)) void
 item_write_large(struct store_ctx *c, struct item *item, uint32_t offset, const char *p, size_t n)
 {
     struct value_cursor v;
+
     value_cursor_init(&v, c->store, item);
-    while (n > 0) {
-        size_t len;
-        char *to = value_cursor_span(&v, c->store, &len);
-        if (offset >= len) {
-            offset -= (uint32_t)len;
-            value_cursor_advance(&v, c->store, len);
-            continue;
-        }
-        size_t part = len - offset < n ? len - offset : n;
-        item_put_bytes(v.chunk, (uint32_t)(to - (char *)v.chunk) + offset, p, part);
-        value_cursor_advance(&v, c->store, offset + part);
-        offset = 0;
-        p += part;
-        n -= part;
-    }
+    value_cursor_skip(&v, c->store, offset);
+    (void)value_cursor_write(&v, c->store, slice_of(p, n));
 }
 
 void

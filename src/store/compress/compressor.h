@@ -15,6 +15,7 @@
 #include "base/spin.h"
 #include "store/slab/slab.h"
 
+struct item_lock;
 struct store_ctx;
 
 #define COMPRESSOR_KINDS     6u  /* chunks up to 128, 256 ... 2048 bytes, and larger ones */
@@ -104,6 +105,8 @@ enum compressor_result { COMPRESSOR_DONE, COMPRESSOR_NO_GAIN, COMPRESSOR_BUSY, C
 enum compressor_result compressor_shrink(struct store_ctx *c, struct compressor_kind *k,
                                          const struct compressor_copy *copy,
                                          enum compressor_source from);
+/* Links `to` in place of the locked item, with its version and reads.  Unlocks and frees that. */
+void compressor_replace(struct store_ctx *c, struct item_lock *g, struct item *to, uint32_t meta);
 /* Makes the compressed item with this key hash plain again, if there is a free chunk.  A large one
  * may take so many bytes. */
 void compressor_expand(struct store_ctx *c, uint64_t hash, int64_t free_bytes);

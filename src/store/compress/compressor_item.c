@@ -84,21 +84,13 @@ compressor_stored_len(size_t plain_len, size_t compressed_len)
                : plain_len;
 }
 
-/* Moves the locked item to a free chunk, with other bytes as its value, and unlocks it. */
-static void
-item_replace(struct store_ctx *c, struct item_lock *g, struct item *to, struct slice bytes)
+void
+compressor_replace(struct store_ctx *c, struct item_lock *g, struct item *to, uint32_t meta)
 {
     struct store *s = c->store;
-    uint32_t at = meta_value_at(g->meta);
-    uint32_t meta = (g->meta ^ ITEM_COMPRESSED) & ~(ITEM_SIZE_MASK << ITEM_SIZE_SHIFT);
 
-    meta |= (uint32_t)bytes.len << ITEM_SIZE_SHIFT;
     item_store_version(to, item_load_version(g->it));
     atomic_store_explicit(&to->seen, item_age_seen(&s->age, g->it, g->meta), memory_order_relaxed);
-    for (uint32_t word = sizeof *to; word < at; word += 8) {
-        item_store_word(to, word, item_load_word(g->it, word));
-    }
-    item_put_bytes(to, at, bytes.ptr, bytes.len);
     item_store_meta(to, meta);
     if (meta & ITEM_COMPRESSED) {
         atomic_fetch_add(&compressed_item_dictionary(s, to)->items, 1);
@@ -112,6 +104,20 @@ item_replace(struct store_ctx *c, struct item_lock *g, struct item *to, struct s
     item_change_bits(g->it, ITEM_IS_LINKED, 0);
     item_unlock(g);
     item_release(c, g->it);
+}
+
+/* Moves the locked item to a free chunk, with other bytes as its value, and unlocks it. */
+static void
+item_replace(struct store_ctx *c, struct item_lock *g, struct item *to, struct slice bytes)
+{
+    uint32_t at = meta_value_at(g->meta);
+    uint32_t meta = (g->meta ^ ITEM_COMPRESSED) & ~(ITEM_SIZE_MASK << ITEM_SIZE_SHIFT);
+
+    for (uint32_t word = sizeof *to; word < at; word += 8) {
+        item_store_word(to, word, item_load_word(g->it, word));
+    }
+    item_put_bytes(to, at, bytes.ptr, bytes.len);
+    compressor_replace(c, g, to, meta | (uint32_t)bytes.len << ITEM_SIZE_SHIFT);
 }
 
 /* Returns false if it has found no more memory for the class. */

@@ -78,33 +78,18 @@ twin_make(struct store_ctx *c, const struct item *it, size_t len)
 static bool
 twin_link(struct store_ctx *c, struct item *it, struct item *twin)
 {
-    struct store *s = c->store;
     struct item_lock g;
 
-    if (!pinned_lock(s, it, &g)) {
+    if (!pinned_lock(c->store, it, &g)) {
         store_drop(c, twin);
         return false;
     }
     uint32_t meta = g.meta ^ ITEM_COMPRESSED;
-    item_store_version(twin, item_load_version(it));
-    atomic_store_explicit(&twin->seen, item_age_seen(&s->age, it, g.meta), memory_order_relaxed);
     for (uint32_t at = meta_ext_at(meta); at < meta_key_at(meta); at += 8) {
         item_store_word(twin, at, item_load_word(it, at));
     }
     packed_set_note(twin, meta & ITEM_COMPRESSED ? item_size(it, g.meta) : 0);
-    item_store_meta(twin, meta);
-    slot_set_handle(g.slot, slab_handle(&s->slab, twin));
-    item_count(c, it, -1);
-    item_count(c, twin, 1);
-    if (meta & ITEM_COMPRESSED) {
-        atomic_fetch_add(&compressed_item_dictionary(s, twin)->items, 1);
-    } else {
-        slab_note_plain(&s->slab, twin, meta);
-    }
-    reclaim_note(s, twin, item_ext(twin, meta).expires);
-    item_change_bits(it, ITEM_IS_LINKED, 0);
-    item_unlock(&g);
-    item_release(c, it); /* the table's reference */
+    compressor_replace(c, &g, twin, meta);
     return true;
 }
 

@@ -115,13 +115,9 @@ zstd_block_encode(struct zstd_block_state *s, const struct zstd_encoding *e, str
     const struct slice none = { NULL, 0 };
     char *frame = out + ZSTD_BLOCK_HEADROOM;
     uint8_t expected[BLOCK_HEADER];
+    size_t n = e ? zstd_block_encode_frame(s, e, value, frame, room - ZSTD_BLOCK_HEADROOM) : 0;
 
-    if (s->encoder == NULL && (s->encoder = ZSTD_createCCtx()) == NULL) {
-        return none;
-    }
-    size_t n = ZSTD_compress_usingCDict(s->encoder, frame, room - ZSTD_BLOCK_HEADROOM, value.ptr,
-                                        value.len, (const void *)e);
-    if (ZSTD_isError(n)) {
+    if (n == 0) {
         return none;
     }
     size_t at = frame_header_bytes((uint8_t)frame[MAGIC_BYTES]) + BLOCK_HEADER;
@@ -139,14 +135,10 @@ zstd_block_decode(struct zstd_block_state *s, const struct zstd_decoding *d, cha
     static const uint8_t header[] = { 0x28, 0xb5, 0x2f, 0xfd, 0x00, 0x38 };
     char *frame = block - BLOCK_HEADER - sizeof header;
 
-    if (!zstd_block_prepare_decoder(s)) {
-        return false;
-    }
     memcpy(frame, header, sizeof header);
     block_header_write((uint8_t *)frame + sizeof header, block_len);
-    return ZSTD_decompress_usingDDict(s->decoder, out, out_len, frame,
-                                      sizeof header + BLOCK_HEADER + block_len,
-                                      (const void *)d) == out_len;
+    struct slice whole = slice_of(frame, sizeof header + BLOCK_HEADER + block_len);
+    return zstd_block_prepare_decoder(s) && zstd_block_decode_frame(s, d, whole, out, out_len);
 }
 
 size_t
