@@ -341,6 +341,10 @@ void store_unlock(struct store_txn *t);
  * *item is then freed and the old item stays.
  */
 uint64_t store_publish(struct store_txn *t, struct item **item);
+/* Does store_lock_fields() and store_publish() without a new item, if the key's live item has the
+ * same size and form. Otherwise returns false, with nothing changed or locked. */
+bool store_overwrite(struct store_ctx *c, const struct store_spec *spec, uint64_t hash,
+                     const char *value, struct store_txn *t);
 /* Copies the old value (value_len bytes) to room. Returns false from ITEM_BIG bytes on. */
 bool store_copy_value(struct store_txn *t, void *room);
 /* Appends or prepends to the old value: makes a new item with all fields of the old one.  False: no

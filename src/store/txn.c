@@ -88,8 +88,7 @@ txn_unlink_dead(struct store_txn *t)
 }
 
 static inline __attribute__((always_inline)) void
-txn_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t,
-         const bool keeps_leftover)
+txn_begin(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t)
 {
     t->ctx = c;
     t->key = key;
@@ -100,6 +99,13 @@ txn_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn 
     t->slot = NULL;
     t->bucket = hashtable_lock(&c->store->table, hash);
     txn_find(t);
+}
+
+static inline __attribute__((always_inline)) void
+txn_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t,
+         const bool keeps_leftover)
+{
+    txn_begin(c, key, hash, t);
     if (t->raw == NULL) {
         return;
     }
@@ -361,6 +367,44 @@ store_publish(struct store_txn *t, struct item **item)
     }
     t->changed = true;
     return v;
+}
+
+bool
+store_overwrite(struct store_ctx *c, const struct store_spec *spec, uint64_t hash,
+                const char *value, struct store_txn *t)
+{
+    struct store *s = c->store;
+    uint32_t wanted = ITEM_IS_LINKED | (spec->expires || spec->client_flags ? ITEM_HAS_EXT : 0) |
+                      spec->value_len << ITEM_SIZE_SHIFT | (uint32_t)spec->key.len;
+
+    /* Without eviction, a full store refuses every set, as memcached does. */
+    if (spec->value_len >= ITEM_BIG || spec->client_flags > UINT16_MAX || spec->cas != 0 ||
+        spec->key_binary || !s->config.evict || evict_is_temporary(c, spec->expires)) {
+        return false;
+    }
+    txn_begin(c, spec->key, hash, t);
+    struct item *it = t->raw;
+    uint32_t meta = it != NULL ? item_meta(it) : 0;
+
+    if ((meta & ~(uint32_t)ITEM_SHORT) != wanted || store_liveness(s, c->sec, it) != STORE_HIT) {
+        bucket_unlock(t->bucket);
+        return false;
+    }
+    item_store_version(it, store_next_version(c, item_load_version(it)));
+    item_put_bytes(it, meta_value_at(meta), value, spec->value_len);
+    item_age_set_seen(&s->age, it, meta,
+                      item_age_stamp(&s->age, c->sec) | (item_reads(it) & SEEN_FREQ_MASK));
+    if (meta & ITEM_HAS_EXT) {
+        item_set_ext(it, meta, (struct item_ext){ spec->expires, 0, (uint16_t)spec->client_flags });
+        reclaim_note(s, it, spec->expires);
+    }
+    slab_note_plain(&s->slab, it, meta);
+    metric_add(c->metrics, M_TOTAL_ITEMS, 1);
+    t->found = STORE_HIT;
+    t->changed = true;
+    txn_set_old(t, it);
+    sizing_note_access(c, hash, t->hit.size, SIZING_FEED_WRITE);
+    return true;
 }
 
 bool

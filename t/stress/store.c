@@ -187,8 +187,13 @@ write_one(struct store_ctx *c, uint32_t key, uint32_t stamp, uint64_t *seed, cha
                                    rnd(seed) % 4 == 0 ? store_seconds(c) + 1 + rnd(seed) % 3 : 0,
                                .cas = rnd(seed) % 16 == 0 ? stamp : 0 };
     bool whole = len < 4096 || rnd(seed) % 2 == 0;
-    struct item *it = whole ? store_alloc(c, &spec) : receive(c, &spec, room, seed);
     struct store_txn t;
+    if (store_overwrite(c, &spec, store_hash(k), room, &t)) {
+        atomic_store(&written[key], stamp);
+        store_unlock(&t);
+        return t.hit.version;
+    }
+    struct item *it = whole ? store_alloc(c, &spec) : receive(c, &spec, room, seed);
     if (it == NULL) {
         return 0;
     }

@@ -11,6 +11,8 @@
 
 #include <assert.h>
 
+#define OVERWRITE_MAX 1024u /* bytes of a value that may be copied while its key is locked */
+
 /* A storage command, independent of the protocol. */
 struct put {
     enum put_mode { PUT_SET, PUT_ADD, PUT_REPLACE, PUT_MERGE, PUT_APPEND, PUT_PREPEND } mode;
@@ -369,6 +371,16 @@ put_return(struct worker *w, const struct reply *old, struct reply *r)
     }
 }
 
+static inline void
+put_describe(const struct store_txn *t, struct reply *r)
+{
+    r->code = RPL_STORED;
+    r->has_item = true;
+    r->cas = t->hit.cas;
+    r->value_len = t->hit.value_len;
+    r->client_flags = t->hit.client_flags;
+}
+
 /* The value is in *item, or in c->value for append and prepend. is_redis is a compile-time
  * constant, so that other protocols do not pay for the Redis options. */
 static inline __attribute__((always_inline)) void
@@ -391,6 +403,7 @@ put_run(struct exec_ctx *x, const struct command *c, const struct put *p, struct
     }
     exec_saw(x, t.found, &t.hit);
     exec_count_gone(w, t.found);
+    w->overwrites = t.old && t.hit.value_len == c->value_len;
     /* A plain set renews the item, but has no use for the old one. */
     const bool uses = t.old && (p->mode != PUT_SET || p->compare || returns);
     code = put_decide(p, c, &t, &stale);
@@ -402,10 +415,7 @@ put_run(struct exec_ctx *x, const struct command *c, const struct put *p, struct
                                      : put_publish(w, &t, item, stale, keeps);
     }
     if (code == RPL_STORED) {
-        r->has_item = true;
-        r->cas = t.hit.cas;
-        r->value_len = t.hit.value_len;
-        r->client_flags = t.hit.client_flags;
+        put_describe(&t, r);
     } else if (code == RPL_NO_MEMORY && (p->clears || !t.old)) {
         x->request = 0; /* as in exec_forget() */
         if (p->clears) {
@@ -426,6 +436,28 @@ put_run(struct exec_ctx *x, const struct command *c, const struct put *p, struct
     if (returns) {
         put_return(w, &old, r);
     }
+}
+
+/* Tries a plain set in place. A failure wastes a lookup, so the last set must have been alike. */
+static inline bool
+put_overwrite(struct exec_ctx *x, const struct command *c, const struct put *p, struct reply *r)
+{
+    struct worker *w = x->worker;
+    struct store_spec spec;
+    struct store_txn t;
+
+    if (!w->overwrites || p->mode != PUT_SET || p->compare || c->value_len > OVERWRITE_MAX ||
+        c->protocol == PROTO_RESP || exec_is_observed(w)) {
+        return false;
+    }
+    put_spec(w, c, p, &spec);
+    if (!put_fits(w, c, &spec) || !store_overwrite(w->ctx, &spec, c->hash, c->value.ptr, &t)) {
+        return false;
+    }
+    put_describe(&t, r);
+    put_count(w, p, RPL_STORED, t.hit.class_id);
+    replicate_unlock(x, &t);
+    return true;
 }
 
 static __attribute__((cold, noinline)) void
@@ -487,6 +519,9 @@ exec_store_run(struct exec_ctx *x, const struct command *c, struct reply *r)
         return;
     }
     if (!item && (!put_joins(&p) || p.create)) {
+        if (put_overwrite(x, c, &p, r)) {
+            return;
+        }
         item = put_reserve(x, c, &p, false, r);
         if (!item) {
             return;

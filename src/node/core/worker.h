@@ -101,6 +101,7 @@ struct worker {
     struct slow_commands *slow;       /* the daemon drains it after each loop iteration */
     struct login_state   *login_state;
     struct pool_counts *pool_counts;
+    bool                  overwrites; /* the last set has found a value of the same length */
     bool                  names;      /* slow_log is set: a command of each batch is remembered */
     _Atomic uint64_t      view_seen; /* number of the view in use: older ones may be freed */
     /* number of the view in use, once all records sent under older rings have arrived */

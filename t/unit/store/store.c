@@ -322,6 +322,35 @@ Test(store, changes_under_the_lock)
     engine_fini(&e);
 }
 
+Test(store, overwrite_keeps_the_chunk_and_gives_a_new_version_and_expiry)
+{
+    struct engine e;
+    struct store_txn t;
+    const struct store_config config = engine_config(8 << 20);
+
+    engine_init(&e, &config);
+    uint64_t v = engine_put(&e, "k", SLICE("old"), 100, 0), hash = store_hash(SLICE("k"));
+    struct store_spec spec = { .key = SLICE("k"), .value_len = 3 };
+    engine_begin(&e, "k", &t);
+    const struct item *chunk = t.old;
+    store_unlock(&t);
+
+    cr_assert_not(store_overwrite(e.ctx, &spec, hash, "new", &t), "another form: no expiry");
+    cr_expect(engine_holds(&e, "k", "old"));
+    spec.expires = store_seconds(e.ctx) + 2;
+    cr_assert(store_overwrite(e.ctx, &spec, hash, "new", &t));
+    cr_expect(t.old == chunk && t.changed && t.hit.version > v);
+    store_unlock(&t);
+    cr_expect(engine_holds(&e, "k", "new"));
+    cr_expect_eq(engine_metric(&e, M_TOTAL_ITEMS), 2);
+
+    engine_pass(&e, 3);
+    cr_assert_not(store_overwrite(e.ctx, &spec, hash, "new", &t), "it has expired");
+    engine_settle(&e);
+    cr_expect_eq(engine_metric(&e, M_CURR_ITEMS), 0, "the crawler knows the new expiry");
+    engine_fini(&e);
+}
+
 /* Appending to a value that lies in pieces. */
 Test(store, concatenation_of_large_values)
 {

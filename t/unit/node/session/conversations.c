@@ -66,6 +66,38 @@ talks_run(const struct talk *t, size_t count, const char *const *options)
 
 /* -- the classic protocol ---------------------------------------------------------------------- */
 
+/* After these, the worker tries to overwrite the next item in place. */
+#define TWICE(fields) "set k " fields " 1\r\na\r\nset k " fields " 1\r\nb\r\n"
+#define OTHER         "set o 0 0 1\r\na\r\nset o 0 0 1\r\nb\r\n"
+
+Test(conversations, set_of_the_same_length_keeps_nothing_of_the_old_item)
+{
+    static const struct talk row[] = {
+        { "value and flags", TWICE("1 0") "set k 2 0 1\r\nc\r\nget k\r\n",
+          S S S "VALUE k 2 1\r\nc\r\n" E },
+        { "flags begin", TWICE("0 0") "set k 2 0 1\r\nc\r\nmg k f\r\n", S S S "HD f2\r\n" },
+        { "wide flags", TWICE("1 0") "set k 65536 0 1\r\nc\r\nmg k f\r\n",
+          S S S "HD f65536\r\n" },
+        { "a shorter life", TWICE("0 90") "set k 0 2 1\r\nc\r\n\f2\fget k\r\n", S S S E },
+        { "no expiry", TWICE("1 90") "set k 1 0 1\r\nc\r\nmg k t\r\n", S S S "HD t-1\r\n" },
+        { "a longer value", TWICE("0 0") "set k 0 0 2\r\ncd\r\nmg k s\r\n", S S S "HD s2\r\n" },
+        { "not fetched", TWICE("0 0") "mg k\r\nset k 0 0 1\r\nc\r\nmg k h\r\n",
+          S S "HD\r\n" S "HD h0\r\n" },
+        { "not stale", TWICE("0 0") "md k I\r\nset k 0 0 1\r\nc\r\nmg k\r\n",
+          S S "HD\r\n" S "HD\r\n" },
+        { "a client's cas begins", TWICE("0 0") "ms k 1 E7\r\nc\r\nmg k c\r\n",
+          S S "HD\r\nHD c7\r\n" },
+        { "and ends", "ms k 1 E7\r\na\r\n" OTHER "set k 0 0 1\r\nc\r\ncas k 0 0 1 7\r\nd\r\n",
+          "HD\r\n" S S S "EXISTS\r\n" },
+        { "after a flush", TWICE("0 0") "flush_all\r\nset k 0 0 1\r\nc\r\nmg k v\r\n",
+          S S "OK\r\n" S "VA 1\r\nc\r\n" },
+        { "add still wants none", TWICE("0 0") "add k 0 0 1\r\nc\r\n", S S "NOT_STORED\r\n" },
+        { "cas still compares", TWICE("0 0") "cas k 0 0 1 7\r\nc\r\n", S S "EXISTS\r\n" },
+    };
+
+    RUN(row, );
+}
+
 /* The storing commands differ in what they want to find. */
 Test(conversations, storing)
 {
