@@ -37,8 +37,7 @@ slow_commands_name(struct worker *w, const struct command *c)
     w->slow->named = w->now;
 }
 
-/* Commands that were forwarded together share an entry.  Drops the entry if another thread uses the
- * history. */
+/* Drops the entry if another thread uses the history. */
 static void
 history_add(const struct worker *w, const struct slow_commands_note *n)
 {
@@ -48,19 +47,13 @@ history_add(const struct worker *w, const struct slow_commands_note *n)
     if ((n->op == OP_STATS && n->took <= OWN_WAIT_SLOW_USUAL) || !spin_try(&h->lock)) {
         return;
     }
-    struct slow_commands_note *last = &h->note[(h->count - 1) % SLOW_COMMANDS_KEPT];
-
-    if (n->node != 0 && last->node == n->node && last->ended == n->ended && last->took == n->took) {
-        last->commands++;
-    } else {
-        h->note[h->count++ % SLOW_COMMANDS_KEPT] = *n;
-    }
+    h->note[h->count++ % SLOW_COMMANDS_KEPT] = *n;
     spin_unlock(&h->lock);
 }
 
 /* Lists the command among those that applications have waited for. */
 static void
-apps_add(const struct worker *w, const struct slow_commands_note *n, node_id awaited)
+apps_add(const struct worker *w, const struct slow_commands_note *n)
 {
     struct app_slow slow = { .ended = n->ended, .took = n->took, .commands = n->commands };
 
@@ -69,8 +62,8 @@ apps_add(const struct worker *w, const struct slow_commands_note *n, node_id awa
         slow.key_len = n->key_len;
         memcpy(slow.key, n->key, n->key_len);
     }
-    if (awaited != 0) {
-        view_name(w->view, awaited, slow.primary);
+    if (n->awaited != 0) {
+        view_name(w->view, n->awaited, slow.primary);
     }
     app_stats_add_slow(w->node->apps, &slow);
 }
@@ -89,12 +82,29 @@ slow_commands_list(const struct node *n, struct slow_commands_note ret[SLOW_COMM
     return count;
 }
 
+/* Commands that were forwarded together share an entry, so they take each lock only once. */
+static void
+forwarded_add(const struct worker *w, const struct slow_commands *s)
+{
+    for (const struct slow_commands_note *n = s->note, *end = n + s->count; n < end;) {
+        struct slow_commands_note sum = *n;
+
+        while (++n < end && n->took == sum.took && n->node == sum.node &&
+               n->awaited == sum.awaited) {
+            sum.commands++;
+        }
+        history_add(w, &sum);
+        apps_add(w, &sum);
+    }
+}
+
 void
 slow_commands_turn(struct worker *w, usec_t took)
 {
     struct slow_commands *s = w->slow;
     unsigned commands = 0;
 
+    forwarded_add(w, s);
     for (unsigned kind = 0; kind < LATENCY_TURN_KINDS; kind++) {
         commands += w->done[kind];
     }
@@ -108,7 +118,7 @@ slow_commands_turn(struct worker *w, usec_t took)
         n->commands = commands;
         history_add(w, n);
         if (worker_direct_commands(w) > 0) {
-            apps_add(w, n, 0);
+            apps_add(w, n);
         }
     }
     if (took >= APP_STATS_DELAY_MIN && worker_direct_commands(w) > 0) {
@@ -124,7 +134,6 @@ slow_commands_forwarded(struct worker *w, const struct command *c, node_id node,
 
     assert(w->slow->count <= SLOW_COMMANDS_NOTES);
     *n = (struct slow_commands_note){ .ended = w->now, .took = took, .commands = 1, .node = node };
+    n->awaited = awaited;
     note_name(w, n, c);
-    history_add(w, n);
-    apps_add(w, n, awaited);
 }

@@ -19,6 +19,7 @@ struct slow_commands_note {
     usec_t   took;
     unsigned commands; /* in the loop iteration; 1 if forwarded */
     node_id  node;     /* forwarding target; 0: local */
+    node_id  awaited;  /* the node that has delayed it; 0: none */
     enum op  op;       /* OP_ERROR: not known */
     uint8_t  key_len;
     char     key[KEY_MAX]; /* or the arguments of a command without a key */
@@ -45,7 +46,7 @@ unsigned slow_commands_list(const struct node *n,
 
 /* Remembers c as the latest command of this loop iteration. */
 void slow_commands_name(struct worker *w, const struct command *c);
-/* Reports the duration of a loop iteration.  Call before latency_turn(). */
+/* Reports the duration of a loop iteration, and lists its entries. Call before latency_turn(). */
 void slow_commands_turn(struct worker *w, usec_t took);
 /* Reports the duration of a command forwarded to node (0: none).  awaited: the node that has
  * delayed it, which differs after a retry. */

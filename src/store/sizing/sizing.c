@@ -420,7 +420,7 @@ world_update(struct sizing *z, struct store *s)
 
     if (z->events > 0) {
         z->world.own = z->own_writes > 0 ? z->own_writes / writes : 1;
-        z->world.room = compression_ratio(s) * z->world.own;
+        z->world.room = (store_has_compressed(s) ? compression_ratio(s) : 1) * z->world.own;
     }
     if (writes > z->resident) {
         z->own_writes *= z->resident / writes;
