@@ -13,6 +13,7 @@
 #include "store/sizing/sizing_note.h"
 
 #define OPTIMISTIC_ROUNDS 16
+#define FLASH_HOT_SAMPLE  32u /* reads of a hot value on flash for each that reports it */
 
 /* Result of one attempt. */
 struct probe {
@@ -350,7 +351,7 @@ probe_decompress(struct store_ctx *c, struct probe p, uint64_t hash, struct stor
 {
     if (item_is_stub(&c->store->slab, p.item, p.meta)) {
         ret->place = stub_place(p.item, p.meta);
-        ret->is_hot = compressor_read_is_hot(c, p.seen);
+        ret->is_hot = compressor_read_is_hot(c, p.seen, FLASH_HOT_SAMPLE);
         return bucket_read_ok(p.bucket, p.seq) ? STORE_ON_FLASH : STORE_MISS;
     }
     if (!compressed_item_decode(c, p.item, p.meta, (char *)c->scratch) ||

@@ -142,6 +142,7 @@ struct store_ctx {
     _Atomic unsigned dictionary;  /* in use: dictionary_enter() */
     const struct item *decoded;   /* plain[] has the value of this compressed item */
     struct item *opened;          /* pinned: the value of the locked key, if that is packed */
+    uint16_t decompressed[COMPRESSOR_HOT_SLOTS]; /* parts of key hashes: compressor_note_read() */
     _Alignas(64) uint64_t scratch[ITEM_BIG / 8 + 2];
     char plain[ITEM_BIG];
 };

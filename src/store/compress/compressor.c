@@ -23,7 +23,8 @@
 #define HOT_READS     2u
 #define HOT_EPOCHS    16u /* without a read, after which an item is cold */
 #define HOT_SHARE     32u /* of the memory may stay plain because it is hot */
-#define HOT_SAMPLE    32u /* reads of compressed items for each that is noted */
+#define HOT_REPEATS   4u  /* reads of compressed items for each that is noted, if they repeat, */
+#define HOT_OTHERS    256u /* and otherwise */
 #define LAG_EPOCHS    8u  /* without a reserve or a rest: writes are faster than the compressor */
 #define OLD_EPOCHS    32u /* it then leaves older items, which would be evicted soon afterwards */
 #define ATTEMPT_WORK  32u /* a compression costs as much as looking at so many chunks */
@@ -88,20 +89,25 @@ reserve_bytes(const struct store *s)
 /* -- hot items --------------------------------------------------------------------------------- */
 
 bool
-compressor_read_is_hot(struct store_ctx *c, uint32_t seen)
+compressor_read_is_hot(struct store_ctx *c, uint32_t seen, unsigned sample)
 {
-    return rng_next(&c->rng) % HOT_SAMPLE == 0 && (seen & SEEN_FREQ_MASK) == SEEN_FREQ_MASK &&
+    return rng_next(&c->rng) % sample == 0 && (seen & SEEN_FREQ_MASK) == SEEN_FREQ_MASK &&
            item_age_idle_seconds(seen, c->sec) <= 1 &&
            item_age_of(&c->store->age, seen, c->sec) <= 1;
 }
 
+/* Under load, the `seen` word calls most items hot.  Each that becomes plain displaces another, at
+ * the cost of seven decompressions.  So those that repeat among the last reads are preferred. */
 void
 compressor_note_read(struct store_ctx *c, uint64_t hash, uint32_t seen)
 {
-    if (compressor_read_is_hot(c, seen)) {
+    uint16_t *last = &c->decompressed[hash % COMPRESSOR_HOT_SLOTS], tag = (uint16_t)(hash >> 32);
+
+    if (compressor_read_is_hot(c, seen, *last == tag ? HOT_REPEATS : HOT_OTHERS)) {
         atomic_store_explicit(&c->store->compressor.hot[hash % COMPRESSOR_HOT_SLOTS], hash,
                               memory_order_relaxed);
     }
+    *last = tag;
 }
 
 /* Reads alone must not evict, so this leaves a part of the reserve. */

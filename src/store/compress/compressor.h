@@ -76,8 +76,8 @@ struct compressor_copy {
 };
 
 /* compressor.c */
-/* True for a sample of the reads of hot items, by the `seen` word before the read.  Any thread. */
-bool compressor_read_is_hot(struct store_ctx *c, uint32_t seen);
+/* True for one in `sample` reads of hot items, by the `seen` word before the read.  Any thread. */
+bool compressor_read_is_hot(struct store_ctx *c, uint32_t seen, unsigned sample);
 /* Notes a read of a compressed item, with its `seen` word before that.  Any thread, no lock. */
 void compressor_note_read(struct store_ctx *c, uint64_t hash, uint32_t seen);
 

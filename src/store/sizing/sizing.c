@@ -440,6 +440,8 @@ sample_adapt(struct sizing *z, const struct sizing_estimate_step *step, usec_t n
     double seconds = (double)step->time / USEC_PER_SEC;
     bool is_reduced = z->resident < resident_for(z->limit);
 
+    /* Compression multiplies the sampled keys in a full memory, and so their cost. */
+    z->is_crowded |= z->resident * z->world.room > resident_for(z->limit) * ROOM_CALM;
     z->event_rate += (step->events + step->dropped - z->event_rate * seconds) / (1 + seconds);
     if ((z->is_crowded || z->event_rate > EVENTS_MAX) && z->world.keys != NULL &&
         z->resident >= 2 * RESIDENT_MIN) {

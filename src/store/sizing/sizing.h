@@ -13,7 +13,7 @@
  *
  * Compression and the copies that a replica must keep scale the room of all sizes alike.
  * The memory is about 4 MB, less for a limit below 8 MB. The sample shrinks if it brings more than
- * 20,000 events a second, or more keys than the table holds.
+ * 20,000 events a second, or more keys than the table holds. Compression shrinks it too.
  *
  * Private to store/; store_size_report() has the result. Tested in t/unit/store/sizing/sizing.c and
  * t/scenarios/sizing.py.

@@ -123,6 +123,35 @@ Test(compressor, item_that_gets_hot_is_plain_until_it_cools, LONG_ONLY)
     engine_fini(&e);
 }
 
+Test(compressor, reads_that_are_spread_evenly_make_few_items_plain, LONG_ONLY)
+{
+    struct store_config config = compress_config();
+    const uint32_t keys = 5000, rounds = 10;
+    struct engine e;
+
+    compress_init(&e, &config);
+    for (uint32_t n = 0; n < keys * rounds; n++) {
+        key_read(&e, n % keys, 1);
+        if (n % 1000 == 0) {
+            compress_settle(&e);
+        }
+    }
+    cr_expect_lt(engine_metric(&e, M_COMPRESS_UNDONE), keys * rounds / 200);
+    engine_fini(&e);
+}
+
+Test(compressor, more_items_in_the_memory_do_not_enlarge_the_simulated_caches, LONG_ONLY)
+{
+    struct store_config config = compress_config();
+    struct engine e;
+
+    compress_init(&e, &config);
+    uint64_t rate = e.store->feed_rate;
+    users_put(&e, TEXT_JSON, PLAIN_ITEMS + 10000, PLAIN_ITEMS * 2);
+    cr_expect_lt(e.store->feed_rate, rate * 3 / 4);
+    engine_fini(&e);
+}
+
 Test(compressor, reads_alone_evict_nothing, LONG_ONLY)
 {
     struct store_config config = compress_config();
