@@ -121,15 +121,13 @@ void
 store_read_value(const struct store *s, struct item *item, char *out)
 {
     struct value_cursor v;
+    size_t n;
 
-    value_cursor_init(&v, s, item);
-    while (v.left > 0) {
-        size_t n;
+    for (value_cursor_init(&v, s, item); v.left > 0; out += n) {
         const void *span = value_cursor_span(&v, s, &n);
 
         assert(n > 0);
         memcpy(out, span, n);
-        out += n;
         value_cursor_advance(&v, s, n);
     }
 }

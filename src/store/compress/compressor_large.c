@@ -3,7 +3,6 @@
  *
  * The item is pinned meanwhile, so its value neither changes nor moves, and no lock is held.
  */
-#include "store/compress/compressed_item.h"
 #include "store/compress/compressor.h"
 #include "store/compress/packed_value.h"
 #include "store/compress/unfolding.h"

@@ -78,10 +78,8 @@ static uint64_t
 cursor_take_u64(struct value_cursor *v, const struct store *s)
 {
     char room[sizeof(uint64_t)];
-    uint64_t ret;
 
-    memcpy(&ret, cursor_take(v, s, sizeof ret, room), sizeof ret);
-    return ret;
+    return word_load(cursor_take(v, s, sizeof room, room));
 }
 
 /* Returns the word before a frame; 0 at the end of the bytes. */
