@@ -1,4 +1,5 @@
 #include "node/core/app_stats.h"
+#include "base/hash.h"
 #include "node/core/pool_report.h"
 #include "node/core/worker.h"
 
@@ -15,6 +16,8 @@ struct app_stats {
     struct app_counts reported; /* a gateway's total at its last report */
     usec_t reported_at;
     struct pool_counts reported_pools;
+    _Atomic usec_t too_short, too_short_until; /* a duration that slow[] has refused lately */
+    _Atomic uint64_t last_delay;               /* a hash of it */
 
     struct spin lock; /* protects the rest */
     struct app_counts of_gateways;
@@ -138,7 +141,13 @@ app_stats_add_delay(struct app_stats *a, const struct app_delay *delay)
 {
     struct app_delay *victim = NULL;
     usec_t lowest = delay->took;
+    uint64_t mark = hash_bytes(delay->name, strlen(delay->name)) + delay->cause +
+                    (uint64_t)delay->ended * 65537 + ((uint64_t)delay->took << 32);
 
+    if (mark == a->last_delay) { /* all commands of a frame report the same */
+        return;
+    }
+    a->last_delay = mark;
     spin_lock(&a->lock);
     for (struct app_delay *d = a->delay; d < a->delay + APP_STATS_DELAYS; d++) {
         bool is_alike = delays_are_alike(d, delay);
@@ -197,18 +206,23 @@ app_stats_delays(struct app_stats *a, const char *self, usec_t now,
     return count;
 }
 
-static void
-slow_add_locked(struct app_stats *a, const struct app_slow *slow)
+void
+app_stats_add_slow(struct app_stats *a, const struct app_slow *slow)
 {
     struct app_slow *victim = NULL;
     usec_t lowest = slow->took;
 
+    /* On a distant gateway every command is slow, and its workers must not wait for each other. */
+    if (slow->took < a->too_short && slow->ended < a->too_short_until) {
+        return;
+    }
+    spin_lock(&a->lock);
     for (struct app_slow *s = a->slow; s < a->slow + APP_STATS_SLOW; s++) {
         if (s->ended == slow->ended && s->took == slow->took &&
             strcmp(s->primary, slow->primary) == 0) { /* they were forwarded together */
             s->commands += slow->commands;
-            victim = NULL;
-            break;
+            spin_unlock(&a->lock);
+            return;
         }
         if (rank_of(s->ended, s->took, slow->ended) < lowest) {
             lowest = rank_of(s->ended, s->took, slow->ended);
@@ -217,19 +231,10 @@ slow_add_locked(struct app_stats *a, const struct app_slow *slow)
     }
     if (victim) {
         *victim = *slow;
+    } else {
+        a->too_short = slow->took;
+        a->too_short_until = slow->ended + USEC_PER_SEC;
     }
-}
-
-void
-app_stats_add_slow(struct app_stats *a, const struct app_slow *slow)
-{
-    /* On a distant gateway every command is slow, and its workers must not wait for each other. */
-    if (slow->took >= APP_STATS_DELAY_MIN) {
-        spin_lock(&a->lock);
-    } else if (!spin_try(&a->lock)) {
-        return;
-    }
-    slow_add_locked(a, slow);
     spin_unlock(&a->lock);
 }
 

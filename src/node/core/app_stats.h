@@ -24,7 +24,7 @@ struct app_stats *app_stats_new(void);
 
 /* A delay without a name is one of this process. */
 void app_stats_add_delay(struct app_stats *a, const struct app_delay *delay);
-/* May drop a command below APP_STATS_DELAY_MIN if another thread has the lock. */
+/* For a second after the full list has refused a command, drops shorter ones without a lock. */
 void app_stats_add_slow(struct app_stats *a, const struct app_slow *slow);
 /* Set the clients and the findings that a gateway reports. */
 void app_stats_set_clients(struct app_stats *a, const struct app_clients *clients);

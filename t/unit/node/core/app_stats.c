@@ -124,3 +124,28 @@ Test(app_stats, report_has_news_once_and_needs_no_common_clock)
     app_stats_take_news(n.node, n.now + SEC, &sent);
     cr_expect(eq(u64, sent.counts.value[APP_BUCKETS - 1] + sent.slow_count, 0));
 }
+
+/* Returns true if the list has the command afterwards. */
+static bool
+slow_is_listed(usec_t at, usec_t took)
+{
+    struct app_slow list[APP_STATS_SLOW];
+    bool has = false;
+
+    app_stats_add_slow(n.node->apps, &(struct app_slow){ .ended = n.now + at, .took = took });
+    for (unsigned i = app_stats_slow(n.node->apps, list); i-- > 0;) {
+        has |= list[i].took == took;
+    }
+    return has;
+}
+
+Test(app_stats, full_list_drops_shorter_commands_for_a_second_after_it_has_refused_one)
+{
+    for (unsigned i = 0; i < APP_STATS_SLOW; i++) {
+        cr_assert(slow_is_listed(0, 50 * MSEC + i));
+    }
+    cr_expect(not(slow_is_listed(59500 * MSEC, 40 * MSEC)));
+    cr_expect(slow_is_listed(59600 * MSEC, 60 * MSEC), "a longer one");
+    cr_expect(not(slow_is_listed(60100 * MSEC, 30 * MSEC)), "although the others have ended");
+    cr_expect(slow_is_listed(60600 * MSEC, 30 * MSEC));
+}
