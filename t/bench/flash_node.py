@@ -52,13 +52,10 @@ class FlashNode:
         self.server.stop(*number)
         shutil.rmtree(self.server.dir, ignore_errors=True)
 
-    def restart(self, number: int) -> tuple[float, float]:
-        """Returns the seconds from the signal to the end, and from there to the first write."""
-        began = time.monotonic()
+    def restart(self, number: int) -> None:
+        """Ends the server with that signal, and starts it again."""
         self._stop(number)
-        ended = time.monotonic()
         self.server = self._start()
-        return ended - began, time.monotonic() - ended
 
     def stats(self, what: bytes = b"") -> dict[str, str]:
         with self.server.conn() as conn:

@@ -1,34 +1,17 @@
-"""Compares a gateway with twemproxy and with sharding, and measures what idle gateways cost.
-
-All clients connect to the gateway or the proxy, which has three servers behind it. CPU is that of
-all four processes.
-"""
+"""Starts gateways, and measures what idle ones cost."""
 
 from __future__ import annotations
 
 import contextlib
 import os
 import time
-from typing import Iterator
+from typing import Any, Iterator
 
 import cluster
 import harness
 import page
 import server
-import three
-from harness import Settings, medians, ratio
-
-LOADS = [three.load(*three.LONE_GET, 17), three.load(*three.LONE_SET, 17),
-         *(three.load(*kind, 4) for kind in (three.GET, three.SET, three.MULTIGET))]
-COLUMNS = {"twemproxy's CPU, µs a key": medians("cpu", 1),
-           "Magpie's ratio with one copy": ratio("cpu", 0, 1),
-           "with two copies": ratio("cpu", 2, 1)}
-
-SHARDED_LOADS = [three.load("lone get at 6,000 a second", "--gets 100 --rate 2000", 4), *LOADS]
-SHARDED_COLUMNS = {"memcached's CPU, µs a key": medians("cpu", 2),
-                   "Magpie's ratio with a gateway": ratio("cpu", 0, 2),
-                   "without": ratio("cpu", 1, 2),
-                   "p50, µs: with / without / memcached": medians("p50")}
+from harness import Settings
 
 IDLE = "idle gateway"
 THREADS = {"`-t 1`": ("-t", "1"), "4 threads (default)": ()}
@@ -46,47 +29,15 @@ def reaches_all(gateway: server.Server) -> bool:
 
 
 @contextlib.contextmanager
-def running(settings: Settings, nodes: cluster.Cluster, *options: str) -> Iterator[server.Server]:
-    """Runs a gateway that serves the cluster's keys."""
+def running(settings: Settings, nodes: cluster.Cluster, *options: str,
+            **more: Any) -> Iterator[server.Server]:
+    """Runs a gateway that serves the cluster's keys. more has arguments of its Server."""
     seeds = ",".join("127.0.0.1:%d" % port for port in nodes.cluster_ports[:3])
-    with server.Server("--weight=0", "--join=" + seeds, *options, program=settings.ours) as gateway:
+    with server.Server("--weight=0", "--join=" + seeds, *options, program=settings.ours,
+                       **more) as gateway:
         if not server.wait_until(lambda: reaches_all(gateway)):
             raise harness.Failed("a gateway does not serve: " + gateway.stderr())
         yield gateway
-
-
-class Gated:
-    """Three nodes behind a gateway, to which all clients connect."""
-
-    def __init__(self, settings: Settings, replicas: int) -> None:
-        with contextlib.ExitStack() as stack:
-            nodes = three.Nodes(settings, replicas=replicas)
-            stack.callback(nodes.close)
-            gateway = stack.enter_context(running(settings, nodes.cluster, "-t", "1"))
-            self.close = stack.pop_all().close
-        self.ports = [gateway.port] * three.NODES
-        self.pids = nodes.pids + [gateway.pid]
-
-
-def proxy_tables(settings: Settings) -> page.Tables:
-    """Compares a gateway and nodes that keep one or two copies with twemproxy and memcached."""
-    loads = harness.chosen(settings, LOADS)
-    if not loads:
-        return {}
-    with harness.pinned([lambda: Gated(settings, 1), lambda: three.Proxied(settings),
-                         lambda: Gated(settings, 2)]) as sides:
-        return {"gateway": harness.table("load", COLUMNS, three.compare(settings, loads, sides))}
-
-
-def sharded_tables(settings: Settings) -> page.Tables:
-    """Compares a default cluster, with a gateway and without, with memcached that clients shard."""
-    loads = harness.chosen(settings, SHARDED_LOADS)
-    if not loads:
-        return {}
-    with harness.pinned([lambda: Gated(settings, 2), lambda: three.Nodes(settings),
-                         lambda: three.Sharded(settings)]) as sides:
-        return {"sharded": harness.table("load", SHARDED_COLUMNS,
-                                         three.compare(settings, loads, sides))}
 
 
 @contextlib.contextmanager
@@ -133,12 +84,12 @@ def cost_of_each(settings: Settings, count: int, options: tuple[str, ...]) -> li
         return ["%.0f" % descriptors, "%.1f" % (resident / 1000)]
 
 
-def idle_tables(settings: Settings) -> page.Tables:
+def tables(settings: Settings) -> page.Tables:
     """Measures what an idle gateway costs its own machine, and a node."""
     if settings.only not in IDLE:
         return {}
     count = 2 if settings.is_short else 200
-    return {"gateway idle": page.table(
+    return {"gateway": page.table(
         [IDLE, "its memory, MB", "its CPU, % of a core", "descriptors on a node",
          "memory on a node, KB"],
         [[name, *own, *cost_of_each(settings, count, options)]

@@ -7,11 +7,12 @@ the slow rows. Variables of the environment:
 
     BENCH_ONLY     selects the rows that contain it; the page is then left alone
     BENCH_ROUNDS   rounds on each server      BENCH_SECONDS  of a round
-    BENCH_PAGE     the page; empty: none      BENCH_DIR      a folder on a disk, for persist, flash and backup
+    BENCH_PAGE     the page; empty: none      BENCH_DIR      a folder on a disk, for persist, flash and large
     BENCH_TRACES   a folder of recorded traces; see hits.py
     BENCH_ARGS     options of compression.py; the page is then left alone
     BENCH_PEERS    command lines of other servers, separated by ";", with {port} for their port,
                    or {resp_port} if they speak the Redis protocol; the page is then left alone
+    BENCH_MAGPIED  another magpied, such as an older one; the page is then left alone
     MAGPIED MAGPIEBENCH MEMCACHED NUTCRACKER VALKEY    the programs
 """
 
@@ -28,18 +29,19 @@ from typing import Callable, NamedTuple
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [HERE, os.path.join(HERE, "..", "lib")]
 sys.dont_write_bytecode = True
-# The imports read both. A large node needs time for its last snapshot, and a rare curve in the
+# The imports read these. A large node needs time for its last snapshot, and a rare curve in the
 # machine's openssl.cnf would cost more than all the rest of TLS.
 os.environ.setdefault("TEST_DEADLINE", "300")
 os.environ["OPENSSL_CONF"] = os.devnull
+if os.environ.get("BENCH_MAGPIED"):  # make sets MAGPIED itself
+    os.environ["MAGPIED"] = os.environ["BENCH_MAGPIED"]
 
-import backup  # noqa: E402
 import compression  # noqa: E402
 import conditional  # noqa: E402
+import deployed  # noqa: E402
 import documents  # noqa: E402
 import extstore  # noqa: E402
 import failover  # noqa: E402
-import flash_large  # noqa: E402
 import full  # noqa: E402
 import gateway  # noqa: E402
 import harness  # noqa: E402
@@ -54,11 +56,9 @@ import pools_reserve  # noqa: E402
 import scale  # noqa: E402
 import scale_large  # noqa: E402
 import server  # noqa: E402
-import sizing  # noqa: E402
 import speed  # noqa: E402
 import start  # noqa: E402
 import three  # noqa: E402
-import tls  # noqa: E402
 import zone  # noqa: E402
 from cluster import PATIENCE  # noqa: E402
 from harness import Settings  # noqa: E402
@@ -101,50 +101,43 @@ def beside_both(settings: Settings) -> str:
 class Comparison(NamedTuple):
     """Measurements that run together. The page gets their circumstances as one more table."""
 
-    parts: list[Callable[[Settings], page.Tables]]  # a table without selected rows has no lines
-    tables: list[str]                               # the names of those that the page shows
+    measure: Callable[[Settings], page.Tables]  # a table without selected rows has no lines
+    tables: list[str]                           # the names of those that the page shows
     beside: Callable[[Settings], str] = beside_memcached
     rounds: int = 11
-    seconds: float = 0.5                            # 0: a round has no fixed length
+    seconds: float = 0.5                        # 0: a round has no fixed length
 
 
 COMPARISONS = {
-    "speed": Comparison([speed.tables], ["speed"], beside_both, rounds=15, seconds=0.3),
-    "memory": Comparison([memory.tables], ["memory"], beside_both, rounds=1, seconds=0),
-    "compression": Comparison([compression.tables],
+    "speed": Comparison(speed.tables, ["speed"], beside_both, rounds=15, seconds=0.3),
+    "deployed": Comparison(deployed.tables, list(deployed.TABLES), rounds=7, seconds=0.3),
+    "memory": Comparison(memory.tables, ["memory"], beside_both, rounds=1, seconds=0),
+    "compression": Comparison(compression.tables,
                               ["compression", "compression hits", "compression cost"], rounds=5),
-    "documents": Comparison([documents.tables], ["documents"], rounds=1, seconds=0),
-    "hits": Comparison([hits.tables], ["hits"], rounds=1, seconds=0),
-    "traces": Comparison([hits.recorded_tables], ["traces"], rounds=1, seconds=0),
-    "reserve": Comparison([pools_reserve.tables], ["reserve"], beside_both, rounds=1, seconds=0),
-    "sizing": Comparison([sizing.tables], ["sizing"], alone, rounds=1, seconds=0),
-    "flash": Comparison([extstore.tables, flash_large.tables], ["flash", "flash large"], rounds=1,
-                        seconds=0),
-    "full": Comparison([full.tables], ["full"], rounds=1, seconds=0),
-    "failover": Comparison([failover.tables], ["failover"], alone, rounds=4, seconds=0),
-    "zone": Comparison([zone.tables], ["zone"], alone, rounds=4, seconds=0),
-    "overload": Comparison([overload.tables], ["overload"], beside_proxy, rounds=1, seconds=0),
-    "gateway": Comparison([gateway.proxy_tables, gateway.idle_tables],
-                          ["gateway", "gateway idle"], beside_proxy),
-    "sharded": Comparison([gateway.sharded_tables], ["sharded"]),
-    "copies": Comparison([three.copies_tables], ["copies"], alone),
-    "conditional": Comparison([conditional.tables], ["conditional"], alone, rounds=1, seconds=0),
-    "pools": Comparison([pools_near.cost_tables, pools_near.near_tables, pools_near.hot_tables],
-                        ["pools cost", "pools near", "pools hot"], rounds=5, seconds=2),
-    "start": Comparison([start.tables], ["start"], alone, rounds=5, seconds=0),
-    "scale": Comparison([scale.tables], ["scale"], rounds=1, seconds=0),
-    "large": Comparison([scale_large.tables], ["large"], alone, rounds=1, seconds=0),
-    "tls": Comparison([tls.tables], ["tls"], rounds=7),
-    "keys": Comparison([three.keys_tables], ["keys"], alone, rounds=7),
-    "persist": Comparison([persist.tables], ["persist", "persist disk", "persist restart"],
+    "documents": Comparison(documents.tables, ["documents"], rounds=1, seconds=0),
+    "hits": Comparison(hits.tables, ["hits"], rounds=1, seconds=0),
+    "traces": Comparison(hits.recorded_tables, ["traces"], rounds=1, seconds=0),
+    "reserve": Comparison(pools_reserve.tables, ["reserve"], beside_both, rounds=1, seconds=0),
+    "flash": Comparison(extstore.tables, ["flash"], rounds=1, seconds=0),
+    "full": Comparison(full.tables, ["full"], rounds=1, seconds=0),
+    "failover": Comparison(failover.tables, ["failover"], alone, rounds=4, seconds=0),
+    "zone": Comparison(zone.tables, ["zone"], alone, rounds=4, seconds=0),
+    "overload": Comparison(overload.tables, ["overload"], beside_proxy, rounds=1, seconds=0),
+    "gateway": Comparison(gateway.tables, ["gateway"], alone, rounds=1, seconds=0),
+    "conditional": Comparison(conditional.tables, ["conditional"], alone, rounds=1, seconds=0),
+    "pools": Comparison(pools_near.tables, ["pools"], rounds=5, seconds=2),
+    "start": Comparison(start.tables, [], alone, rounds=5, seconds=0),
+    "scale": Comparison(scale.tables, [], rounds=1, seconds=0),
+    "large": Comparison(scale_large.tables, [], alone, rounds=1, seconds=0),
+    "persist": Comparison(persist.tables, ["persist", "persist disk", "persist restart"],
                           beside_valkey, rounds=5, seconds=2),
-    "backup": Comparison([backup.tables], ["backup"], alone, rounds=1, seconds=0),
 }
 
 
 def markers(name: str) -> list[str]:
     """Returns the names of all that a comparison writes into the page."""
-    return [name + " circumstances", *COMPARISONS[name].tables]
+    tables = COMPARISONS[name].tables
+    return [name + " circumstances", *tables] if tables else []
 
 
 def busy_seconds() -> float:
@@ -170,8 +163,7 @@ def circumstances(programs: str, settings: Settings, share: float) -> str:
 def measure(name: str, settings: Settings) -> page.Tables:
     """Returns a comparison's tables that have selected rows."""
     comparison, began, before = COMPARISONS[name], time.monotonic(), busy_seconds()
-    tables = {table: lines for part in comparison.parts
-              for table, lines in part(settings).items() if lines}
+    tables = {table: lines for table, lines in comparison.measure(settings).items() if lines}
     if not tables:
         return {}
     capacity = (time.monotonic() - began) * (os.cpu_count() or 1)
@@ -198,14 +190,17 @@ def read_settings(comparison: Comparison, is_short: bool) -> Settings:
 def run(name: str, is_short: bool) -> bool:
     """Measures, prints and writes one comparison. Returns false if it has no selected row."""
     settings = read_settings(COMPARISONS[name], is_short)
-    is_written = not (settings.only or settings.peers or os.environ.get("BENCH_ARGS"))
-    path = os.environ.get("BENCH_PAGE") if is_written else None
+    is_special = settings.only or settings.peers or any(
+        map(os.environ.get, ("BENCH_ARGS", "BENCH_MAGPIED")))
+    path = os.environ.get("BENCH_PAGE") if markers(name) and not is_special else None
     if path:
         page.updated(path, dict.fromkeys(markers(name), []))  # fail before the long run
     tables = measure(name, settings)
     for table, lines in tables.items():
         print("\n%s:\n\n%s" % (table, "\n".join(lines)), flush=True)
-    if path and tables:
+    if path and tables and not set(markers(name)) <= set(tables):
+        print("\nnot written to %s, because a whole table was skipped" % path, flush=True)
+    elif path and tables:
         page.write(path, {table: tables[table] for table in markers(name)})
         overview.write(Path(path))
         print("\nwritten to %s" % path, flush=True)

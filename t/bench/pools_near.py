@@ -1,5 +1,4 @@
-"""Compares a gateway that has near=1s with memcached that the clients shard, and counts the
-instructions that pools cost.
+"""Compares a gateway that has near=1s with memcached that the clients shard.
 
 Each side has three servers and three clients. Counts and CPU time are taken while the clients run,
 after the gateway has had time to get its copies.
@@ -13,7 +12,6 @@ import functools
 import json
 import os
 import statistics
-import sys
 import tempfile
 import time
 from typing import Iterator, NamedTuple
@@ -24,10 +22,6 @@ import page
 import server
 import three
 from harness import Figures, Rounds, Settings, medians, ratio
-
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cost"))
-
-import instructions  # noqa: E402
 
 CLONE_NEWNET = 0x40000000
 LOOPBACK = "127.0.0.1"
@@ -45,7 +39,6 @@ COLUMNS = {"gets a second: Magpie / memcached": medians("asked"),
            "memcached's CPU, µs a key": medians("cpu", 1), "Magpie's ratio": ratio("cpu"),
            "memcached's mean latency, µs": medians("mean", 1),
            "Magpie's ratio to it": ratio("mean")}
-HOT = {"a hot key": "--keys 1", "a hot absent key": "--keys 1 --key-size 30"}
 
 
 class Side(NamedTuple):
@@ -63,7 +56,7 @@ def key_count(settings: Settings) -> int:
     return 3000 if settings.is_short else 1000000
 
 
-def gated(settings: Settings, keys: int, threads: int = 1, is_far: bool = False) -> Side:
+def gated(settings: Settings, is_far: bool) -> Side:
     """Starts three nodes, and a gateway with the default memory."""
     with contextlib.ExitStack() as stack:
         pools = stack.enter_context(tempfile.NamedTemporaryFile("w"))
@@ -71,10 +64,10 @@ def gated(settings: Settings, keys: int, threads: int = 1, is_far: bool = False)
         far = {"hosts": [OWN] * three.NODES, "host": DISTANT} if is_far else {}
         nodes = stack.enter_context(contextlib.closing(
             three.Nodes(settings, pools_file=pools.name, **far))).cluster
-        gateway = stack.enter_context(nodes.gateway("-t", str(threads), program=settings.ours))
+        gateway = stack.enter_context(nodes.gateway("-t", "1", program=settings.ours))
         if not cluster.poll(lambda: gateway.once(b"get k k\r\n") and gateway.figure("near_misses")):
             raise harness.Failed("a gateway does not serve: " + gateway.stderr())
-        return Side([gateway], LOOPBACK, nodes.running(), keys, stack.pop_all())
+        return Side([gateway], LOOPBACK, nodes.running(), key_count(settings), stack.pop_all())
 
 
 def sharded(settings: Settings, is_far: bool) -> Side:
@@ -119,10 +112,9 @@ def measure(settings: Settings, options: str, side: Side, turn: int) -> Figures:
     time.sleep(settings.seconds)
     asked, served, cpu, took = (now - then for now, then in zip(counters(side), before))
     reports = [json.loads(harness.finish(process)) for process in running]
-    for report in reports if "--key-size" not in options else ():
+    for report in reports:
         harness.require_hits(options, report)
     return {"near": 100 - 100 * served / asked, "cpu": cpu * 1e6 / asked, "asked": asked / took,
-            "served": served / took,
             "mean": statistics.mean(report["latency_mean_us"] for report in reports)}
 
 
@@ -154,10 +146,9 @@ def distance() -> Iterator[None]:
         yield
 
 
-def near_tables(settings: Settings) -> page.Tables:
+def tables(settings: Settings) -> page.Tables:
     def starts(is_far: bool) -> list:
-        return [lambda: gated(settings, key_count(settings), is_far=is_far),
-                lambda: sharded(settings, is_far)]
+        return [lambda: gated(settings, is_far), lambda: sharded(settings, is_far)]
 
     rows = compare(settings, LOADS, starts(False))
     if os.geteuid() != 0:
@@ -165,28 +156,4 @@ def near_tables(settings: Settings) -> page.Tables:
     elif any(settings.only in name for name in FAR):
         with distance():
             rows.update(compare(settings, FAR, starts(True)))
-    return {"pools near": harness.table("load", COLUMNS, rows)} if rows else {}
-
-
-def hot_tables(settings: Settings) -> page.Tables:
-    loads = {name: options + " --connections 8 --depth 8" for name, options in HOT.items()}
-    rows = compare(settings, loads, [lambda: gated(settings, 1, threads=4)])
-    columns = {"gets a second at a gateway with 4 threads": medians("asked"),
-               "at the primary": medians("served")}
-    return {"pools hot": harness.table("key", columns, rows)} if rows else {}
-
-
-def cost_tables(settings: Settings) -> page.Tables:
-    if settings.only not in "instructions":
-        return {}
-    pairs = {verb: (f"{verb}-d32", f"{verb}-d32-pools") for verb in ("get", "set")}
-    try:
-        ops = instructions.workloads()
-        profiles = instructions.profiles([name for pair in pairs.values() for name in pair])
-    except instructions.tool.Failed as error:
-        raise harness.Failed(str(error)) from error
-    each = {name: profile.total() / ops[name] for name, profile in profiles.items()}
-    return {"pools cost": page.table(
-        ["command, depth 32", "instructions without pools", "ratio with 100 pools"],
-        [[verb, "%.0f" % each[plain], "%.3f" % (each[pooled] / each[plain])]
-         for verb, (plain, pooled) in pairs.items()])}
+    return {"pools": harness.table("load", COLUMNS, rows)} if rows else {}

@@ -2,7 +2,6 @@
  * replay.c - replays a trace from stdin and prints the hit ratio in per cent.
  *
  * usage: replay store MIB [FACTOR]    a store in this process, in virtual time; repeatable
- *        replay sizing MIB [FACTOR]   the same, after the five ratios of "stats sizing"
  *        replay server PORT           a server on loopback, in real time
  *
  * A line is "seconds,key,size,op,ttl".  The operations:
@@ -12,9 +11,6 @@
  *   set, delete, flush
  *   limit   sets the memory limit to `size` MiB
  *   start   discards the hits and misses counted so far
- *
- * "stats sizing" is about the recent reads. To compare it with all counted reads, its differences
- * from the node's own ratio are averaged, and added to the printed one. "-": it is mostly unknown.
  */
 #include "store/store.h"
 #include "store/store_admin.h"
@@ -22,7 +18,6 @@
 #include "store/store_sizing.h"
 
 #include <arpa/inet.h>
-#include <math.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -48,11 +43,6 @@ struct request {
 
 static uint64_t reads, hits;
 static struct metrics worker_row, maintenance_row;
-
-/* Of the estimates that were known at the counted reads. */
-static struct {
-    int64_t gain, count;
-} estimates[SIZE_REPORT_SIZES];
 
 static _Noreturn void
 fail(const char *why)
@@ -109,34 +99,6 @@ local_write(struct store_ctx *c, const struct request *r, struct slice key)
 }
 
 static void
-estimates_add(struct store *s)
-{
-    struct size_report report;
-
-    (void)store_size_report(s, &report);
-    for (unsigned i = 0; i < SIZE_REPORT_SIZES; i++) {
-        if (report.ratio[i] != SIZE_REPORT_UNKNOWN) {
-            estimates[i].gain += report.ratio[i] - report.ratio[SIZE_REPORT_OWN];
-            estimates[i].count++;
-        }
-    }
-}
-
-static void
-estimates_print(void)
-{
-    for (unsigned i = 0; i < SIZE_REPORT_SIZES; i++) {
-        if (4 * estimates[i].count > (int64_t)reads) {
-            double gain = (double)estimates[i].gain / (double)estimates[i].count / SIZE_REPORT_ALL;
-
-            printf("%.2f ", 100 * fmin(fmax((double)hits / (double)reads + gain, 0), 1));
-        } else {
-            fputs("- ", stdout);
-        }
-    }
-}
-
-static void
 local_request(struct store_ctx *c, const struct request *r)
 {
     struct slice key = slice_of(r->key, strlen(r->key));
@@ -147,7 +109,6 @@ local_request(struct store_ctx *c, const struct request *r)
         reads++;
         hits += found;
         metric_add(&worker_row, found ? M_GET_HITS : M_GET_MISSES, 1);
-        estimates_add(store_of(c));
         if (!found && r->op == GET) {
             local_write(c, r, key);
         }
@@ -159,7 +120,6 @@ local_request(struct store_ctx *c, const struct request *r)
         (void)store_set_limit(store_of(c), (size_t)r->size << 20);
     } else {
         reads = hits = 0;
-        memset(estimates, 0, sizeof estimates);
         store_reset_stats(store_of(c));
     }
 }
@@ -314,17 +274,12 @@ remote_replay(uint16_t port)
 int
 main(int argc, char **argv)
 {
-    bool is_sizing = argc > 1 && strcmp(argv[1], "sizing") == 0;
-
-    if ((argc == 3 || argc == 4) && (is_sizing || strcmp(argv[1], "store") == 0)) {
+    if ((argc == 3 || argc == 4) && strcmp(argv[1], "store") == 0) {
         local_replay(strtoul(argv[2], NULL, 10) << 20, argc == 4 ? strtod(argv[3], NULL) : 0);
     } else if (argc == 3 && strcmp(argv[1], "server") == 0) {
         remote_replay((uint16_t)strtoul(argv[2], NULL, 10));
     } else {
-        fail("usage: replay store|sizing MIB [FACTOR] | replay server PORT");
-    }
-    if (is_sizing) {
-        estimates_print();
+        fail("usage: replay store MIB [FACTOR] | replay server PORT");
     }
     printf("%.2f\n", reads > 0 ? 100.0 * (double)hits / (double)reads : 0);
     return EXIT_SUCCESS;

@@ -1,4 +1,9 @@
-"""Measures what limits a large machine or cluster, mostly by counts and by shares of CPU time."""
+"""Measures what limits a large machine or cluster, mostly by counts and by shares of CPU time.
+
+The usable cores are all CPU time of a server with 16 workers, divided by that of its busiest
+thread. Scans are the items that an average node with two replicas reads, divided by those that it
+has. A resync copies values of 4,000 bytes through a proxy that delays them.
+"""
 
 from __future__ import annotations
 

@@ -94,6 +94,7 @@ def first_screen_shows_the_figures_of_the_tables():
         tap.ok(file.read_text() == text, file.name + " is up to date")
     rows = [*overview.SHARES, *(bar for _, _, bars in overview.PLOTS.values() for bar in bars)]
     tap.is_([row for row in rows if not overview.figures(PAGE, *row[-3:])], [], "all rows exist")
+    tap.ok("| - |" not in overview.costs(PAGE)[2], "so do those of the recommended setup")
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "page.md")
         path.write_text(page.replaced(PAGE, "speed", page.table(
@@ -114,7 +115,9 @@ def readme_repeats_the_figures_of_the_tables():
             ("%.1f times memcached's items", "compression", "JSON, sessions and text", (3,)),
             ("%.1f times if they do not compress", "compression", "random bytes", (3,)),
             ("%.1f of memcached's CPU", "speed", "get, depth 32", (2,)),
-            ("up to %.1f times the CPU", "sharded", "lone get at", (2,)),
+            ("%.1f times the CPU", "deployed", "encrypted: light get", (2,)),
+            ("%.1f times at full load", "deployed", "encrypted: get", (2,)),
+            ("%.1f times at light load", "deployed direct", "ketama, encrypted: light get", (2,)),
             ("a lone get %.1f", "speed", "lone get, 50", (2,))):
         words = claim % tuple(overview.figures(PAGE, *cells))
         tap.ok(words in readme, "the README says: " + words)
@@ -155,16 +158,35 @@ def peers_get_a_column_each():
     tap.is_((code, out.count("| ratio to magpied")), (0, 2), "two peers", out)
 
 
+def missing_peer_is_skipped_with_a_message():
+    if not HAS_PEERS:
+        tap.skip("a memcached without a proxy", "memcached is missing")
+        return
+    with tempfile.TemporaryDirectory() as folder:
+        old = Path(folder, "memcached")
+        old.write_text('#!/bin/sh\n[ "$1" = -h ] || exec memcached "$@"\n')
+        old.chmod(0o755)
+        code, out, _ = bench("deployed", BENCH_ONLY="Unix socket: get", MEMCACHED=str(old))
+    tap.ok(code == 0 and "skipped memcached's proxy" in out and ") | - | - |" in out,
+           "the row has the other columns", out)
+
+
+def other_magpied_leaves_the_page():
+    code, out, text = bench("gateway", MAGPIED="/nonexistent", BENCH_MAGPIED=PROGRAM)
+    tap.ok(code == 0 and "| idle gateway" in out and text == PAGE, "it is only printed", out)
+
+
 def failed_comparison_does_not_stop_the_next():
     def others(text):
-        return page.replaced(page.replaced(text, "keys", []), "keys circumstances", [])
+        return page.replaced(page.replaced(text, "gateway", []), "gateway circumstances", [])
 
     def labels(text):
         return re.findall(r"(?m)^\| load .*|^\|[^|]*", text)
 
-    code, out, text = bench("tls", "keys", MEMCACHED="/nonexistent")
-    tap.ok(code == 1 and "tls: /nonexistent is missing" in out, "the failure is reported", out)
-    tap.ok("1 round of 0.1 s" in text and others(text) == others(PAGE),
+    code, out, text = bench("documents", "gateway", MEMCACHED="/nonexistent")
+    tap.ok(code == 1 and "documents: /nonexistent is missing" in out,
+           "the failure is reported", out)
+    tap.ok(text != PAGE and others(text) == others(PAGE),
            "only the tables of the next one are written", out)
     tap.is_(labels(text), labels(PAGE), "with the same columns and rows")
 
@@ -172,9 +194,9 @@ def failed_comparison_does_not_stop_the_next():
 def bad_input_is_refused_before_the_run():
     for name, (code, out, _), want_code, want in (
             ("an unknown comparison", bench("nonsense"), 2, "Comparisons: speed"),
-            ("no rounds", bench("keys", BENCH_ROUNDS="0"), 1, "positive numbers"),
-            ("seconds in words", bench("keys", BENCH_SECONDS="two"), 1, "positive numbers"),
-            ("a page without markers", bench("keys", text=""), 1, "bench: keys circumstances")):
+            ("no rounds", bench("gateway", BENCH_ROUNDS="0"), 1, "positive numbers"),
+            ("seconds in words", bench("gateway", BENCH_SECONDS="two"), 1, "positive numbers"),
+            ("a page without markers", bench("gateway", text=""), 1, "gateway circumstances")):
         tap.ok(code == want_code and want in out and "round 1" not in out, name, out)
 
 
@@ -183,4 +205,5 @@ if __name__ == "__main__":
     tap.run((markers, each_marker_has_one_comparison, sides_take_turns,
              first_screen_shows_the_figures_of_the_tables, readme_repeats_the_figures_of_the_tables,
              word_selects_rows_and_leaves_the_page, peers_get_a_column_each,
+             missing_peer_is_skipped_with_a_message, other_magpied_leaves_the_page,
              failed_comparison_does_not_stop_the_next, bad_input_is_refused_before_the_run))
