@@ -48,7 +48,7 @@ struct held_wait;
 struct client;
 struct invalidation;
 struct peers;
-struct replicate_value;
+struct frame_value;
 struct resync;
 struct replyq_segment;
 
@@ -112,7 +112,7 @@ struct request {
             usec_t                 sent_at;     /* RECORDS: when it was first queued */
             struct request        *older, *newer; /* RECORDS: in the link's list, by sent_at */
             struct held_wait      *held_replies; /* replies that wait for its acknowledgement */
-            struct replicate_value *values;     /* kept for a resend; replicate.c owns them */
+            struct frame_value    *values;      /* kept for a resend: frame_values.h */
             uint8_t                gap;         /* enum cluster_gap that it reports */
             bool                   has_relays;  /* some records come from an offer */
             bool                   is_emptied;  /* its records were lost with a connection */

@@ -4,6 +4,7 @@
 #include "node/peer/peers.h"
 #include "node/replication/copies/copy_role.h"
 #include "node/replication/copies/key_heat.h"
+#include "node/replication/frame_values.h"
 #include "node/replication/invalidation.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/replica_wait.h"
@@ -15,63 +16,8 @@
 #include "proto/record_codec.h"
 
 #define TOUCH_VALUE_MIN   64u /* bytes; a shorter value goes with its touch */
-#define VALUES_SPARE      256u
 #define PREFERRED_READS   2u
 #define RELAYS_UNREAD_MAX 16u
-
-/* A long value of a frame. It stays pinned until the frame is acknowledged or times out. */
-struct replicate_value {
-    struct replicate_value *next;
-    struct item            *item;
-    uint16_t                number; /* of its record in the frame */
-};
-
-/* -- long values ------------------------------------------------------------------------------- */
-
-/* Pins the value of the frame's next record for a resend. Returns false if out of memory. */
-static bool
-values_add(struct request *frame, struct item *pinned)
-{
-    struct replicate_value *v = freelist_alloc(&frame->peers->worker->sent_value_spare, sizeof *v);
-
-    if (!v) {
-        return false;
-    }
-    store_pin(frame->peers->worker->ctx, pinned);
-    *v = (struct replicate_value){ .next = frame->values, .item = pinned, .number = frame->count };
-    frame->values = v;
-    return true;
-}
-
-static void
-values_drop(struct request *frame)
-{
-    while (frame->values) {
-        struct replicate_value *v = frame->values;
-
-        frame->values = v->next;
-        store_unpin(frame->peers->worker->ctx, v->item);
-        freelist_release(&frame->peers->worker->sent_value_spare, v, VALUES_SPARE);
-    }
-}
-
-/* Queues the values for a new connection. Returns false if they are dropped or find no room. */
-static bool
-values_resend(struct link *l, const struct request *frame)
-{
-    struct store_ctx *ctx = l->peers->worker->ctx;
-
-    if (!frame->values || l->bulk.bytes >= LINK_QUEUE_MAX) {
-        return false;
-    }
-    for (const struct replicate_value *v = frame->values; v; v = v->next) {
-        store_pin(ctx, v->item);
-        if (!bulkq_add(&l->bulk, ctx, frame->id, v->number, v->item)) {
-            return false;
-        }
-    }
-    return true;
-}
 
 /* -- sending ----------------------------------------------------------------------------------- */
 
@@ -120,8 +66,8 @@ replicate_frame_put(struct request *frame, struct record *r, struct item *pinned
         }
         /* An offer is not resent. A frame that lacks one of its values cannot be resent either. */
         if (frame->kind == REQUEST_RECORDS && (frame->values || !frame->in_parts) &&
-            !values_add(frame, pinned)) {
-            values_drop(frame);
+            !frame_values_add(frame, pinned)) {
+            frame_values_drop(frame);
         }
         frame->in_parts = true;
     } else if (pinned) {
@@ -533,7 +479,7 @@ static void
 frame_end(struct request *r, enum replica_wait_end end)
 {
     r->link->relays -= r->has_relays;
-    values_drop(r);
+    frame_values_drop(r);
     replica_wait_acked(r, end);
     peers_copies_over(r->peers, r);
     peers_request_free(r->peers, r);
@@ -566,7 +512,7 @@ frame_empty(struct request *r)
     r->gap = 0;
     r->in_parts = false;
     r->is_emptied = true;
-    values_drop(r);
+    frame_values_drop(r);
 }
 
 void
@@ -582,7 +528,7 @@ replicate_resend(struct link *l, struct request *r)
     /* The receiver converts expiry times by the time in the head, so refresh it. */
     peer_write_records_now(worker_wall_ms(l->peers->worker),
                            r->block->bytes + r->at + PEER_HEADER);
-    if (is_here && r->in_parts && !values_resend(l, r)) {
+    if (is_here && r->in_parts && !frame_values_resend(l, r)) {
         frame_miss(l, r, true, n->serving);
         frame_empty(r);
     }
@@ -599,7 +545,7 @@ replicate_expire(struct link *l, struct request *r, usec_t now)
     usec_t timeout = SETTINGS_LIVE(l->peers->worker->node->settings->cluster.peer_timeout);
 
     replica_wait_acked(r, REPLICA_FAILED); /* the replica may still apply it */
-    values_drop(r);                        /* pinned items cannot be evicted */
+    frame_values_drop(r);                        /* pinned items cannot be evicted */
     if (r->kind == REQUEST_RECORDS) {
         invalidation_add_frame(l, r);
     }
