@@ -27,7 +27,8 @@ void forward_pull_share(const struct request *r, unsigned i, struct request *j);
 /* Accounts for a chunk of a value. Queues the text before the first one. */
 void forward_pull_received(struct request *r, unsigned i, size_t n, bool last);
 /* Forgets the replies that lack their first chunk and are not held, so that their commands can be
- * retried or fail. Call it when r has left its link. */
+ * retried or fail. Call it when r has left its link. for_retry: spares those that a later reply has
+ * overtaken, since their retry could see a later write. */
 void forward_pull_rewind(struct request *r, bool for_retry);
 /* Releases the held value of the i-th reply, and fails the reply with why. Closes the client if it
  * has a part of the value. RPL_NOTHING: the client is closing anyway. */

@@ -31,10 +31,7 @@ request_may_retry(const struct request *r, usec_t now)
 static bool
 link_has_long_ids(const struct link *l)
 {
-    const struct view *v = l->peers->worker->view;
-    uint16_t at = view_find(v, l->node);
-
-    return at != VIEW_NO_NODE && member_can(&v->node[at].info, CAN_LONG_IDS);
+    return peers_node_can(l, CAN_LONG_IDS);
 }
 
 void
