@@ -6,7 +6,6 @@
 #include "daemon/os/thread.h"
 #include "node/core/app_stats.h"
 #include "node/core/delay_cause.h"
-#include "node/core/gateway_table.h"
 #include "node/core/worker.h"
 
 #include <signal.h>
@@ -149,7 +148,7 @@ watch_wake(struct pause_watch *p)
     }
 }
 
-/* True if a client or a gateway is connected, or a command has come since the last call. */
+/* True if a client is connected, or has sent a command since the last call. */
 static bool
 watch_sees_clients(struct pause_watch *p)
 {
@@ -160,15 +159,14 @@ watch_sees_clients(struct pause_watch *p)
     for (unsigned i = 0; i < n->worker_count; i++) {
         connections += metric_get(&n->workers[i]->metrics, M_CURR_CONNS);
     }
-    return atomic_exchange(&p->commands_seen, commands) != commands || connections > 0 ||
-           gateway_table_links(n->gateways, 0) > 0;
+    return atomic_exchange(&p->commands_seen, commands) != commands || connections > 0;
 }
 
 void
 pause_watch_keep(struct pause_watch *p)
 {
-    /* The workers of a cluster also run for its pings. */
-    if (p != NULL && (!settings_has_cluster(p->node->settings) || watch_sees_clients(p))) {
+    /* The workers of a gateway also run for its pings. */
+    if (p != NULL && (!settings_is_gateway(p->node->settings) || watch_sees_clients(p))) {
         watch_wake(p);
     }
 }

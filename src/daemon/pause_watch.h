@@ -2,7 +2,7 @@
  * pause_watch.h - notices that the process did not run, logs it, and records it for "stats apps".
  *
  * A thread does nothing but sleep for DELAY_CAUSE_TICK, so only a pause makes it late. It rests
- * while the workers do, and in a cluster without clients, to save CPU. Then only SIGCONT reveals a
+ * while the workers do, and on a gateway without clients, to save CPU. Then only SIGCONT reveals a
  * pause, but not its length. Nothing but statistics depends on this; failover has heartbeat.h.
  *
  * Main thread, unless noted. Tested in t/cluster/apps.py.

@@ -202,19 +202,16 @@ def redis_errors_count():
         tap.is_(status(node)["errors"], 2, "an unknown command is an error too")
 
 
-def pause_watch_rests(server):
-    tasks = pathlib.Path(f"/proc/{server.pid}/task").iterdir()
-    (task,) = (one for one in tasks if (one / "comm").read_text() == "mp-pause\n")
-    before = (task / "schedstat").read_text()
-    return not wait_until(lambda: (task / "schedstat").read_text() != before, 1.5)
+def gateway_without_clients_rests():
+    with site() as (_, gateway):
+        tasks = pathlib.Path(f"/proc/{gateway.pid}/task").iterdir()
+        (task,) = (one for one in tasks if (one / "comm").read_text() == "mp-pause\n")
 
+        def rests():
+            before = (task / "schedstat").read_text()
+            return not wait_until(lambda: (task / "schedstat").read_text() != before, 1.5)
 
-def cluster_without_clients_rests():
-    with site() as (cluster, gateway):
-        tap.ok(wait_until(lambda: pause_watch_rests(gateway)), "a gateway watches for no pause")
-        tap.ok(not pause_watch_rests(cluster.node(0)), "a node with a gateway does")
-        gateway.stop()
-        tap.ok(wait_until(lambda: pause_watch_rests(cluster.node(0))), "and rests without one")
+        tap.ok(wait_until(rests), "the thread that notices pauses does not wake up")
 
 
 def monitoring_is_no_client():
@@ -255,7 +252,7 @@ if __name__ == "__main__":
             waits_for_flash_count,
             slow_upload_has_its_key,
             redis_errors_count,
-            cluster_without_clients_rests,
+            gateway_without_clients_rests,
             monitoring_is_no_client,
         ]
     )

@@ -357,9 +357,10 @@ finding_log(const char *text)
 static __attribute__((cold, noinline)) void
 thread_review(struct thread *t)
 {
-    struct worker *w = t->worker;
-
-    t->review_next = w->index == 0 ? t->loop.now + own_findings_review(w, finding_log) : INT64_MAX;
+    t->review_next = t->loop.now + OWN_FINDINGS_EVERY;
+    if (t->worker->index == 0) {
+        own_findings_review(t->worker, finding_log);
+    }
 }
 
 /* Runs after all replies of a loop iteration are sent. */

@@ -18,8 +18,6 @@
 #include <stdlib.h>
 
 #define REFUSAL_LASTS  (10 * USEC_PER_SEC)
-#define REVIEW_EVERY   (2 * USEC_PER_SEC)
-#define REVIEW_MEMBERS 32 /* so many add one interval, because a review reads them all */
 #define THROTTLED_MIN  (3 * USEC_PER_SEC)
 #define EVICTION_LASTS (60 * USEC_PER_SEC)
 #define EARLY_SECONDS  60   /* as in the alert MagpieEvictsEarly */
@@ -334,7 +332,7 @@ gateways_add(struct finding_list *l, const struct worker *w)
 
 /* -- outputs ----------------------------------------------------------------------------------- */
 
-usec_t
+void
 own_findings_review(struct worker *w, void (*log)(const char *text))
 {
     struct own_findings *o = w->node->findings;
@@ -366,7 +364,6 @@ own_findings_review(struct worker *w, void (*log)(const char *text))
         link_gateway_report_soon(w->peers);
     }
     finding_list_fini(&l);
-    return REVIEW_EVERY * (w->view && !l.is_gateway ? 1 + w->view->count / REVIEW_MEMBERS : 1);
 }
 
 /* Removes what the client may not know. */

@@ -11,6 +11,8 @@
 #include "node/core/worker.h"
 #include "types/finding.h"
 
+#define OWN_FINDINGS_EVERY (2 * USEC_PER_SEC)
+
 /* Returns NULL if out of memory.  The caller frees the result with free().  Any thread. */
 struct own_findings *own_findings_new(const struct settings *s);
 /* Begins or ends a finding without values that only the daemon can decide.  Any thread. */
@@ -19,5 +21,5 @@ void own_findings_set(const struct node *n, enum finding_id id, bool holds);
 void own_findings_note_refusal(const struct worker *w, struct slice tenant, struct slice key,
                                unsigned count);
 /* Calls log() for each finding with FINDING_IS_LOGGED that has begun.  Overwrites w->blob.
- * Worker 0, after a change of the settings, and after the returned time unless it sleeps. */
-usec_t own_findings_review(struct worker *w, void (*log)(const char *text));
+ * Worker 0, after a change of the settings, and every OWN_FINDINGS_EVERY unless it sleeps. */
+void own_findings_review(struct worker *w, void (*log)(const char *text));
