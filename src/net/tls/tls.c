@@ -310,6 +310,19 @@ tls_judge(struct tls *t, int result, int error)
     }
 }
 
+/* Stands for SSL_MODE_RELEASE_BUFFERS, which OpenSSL 3.2 and later cannot turn off again. */
+static void
+buffers_release(struct tls *t)
+{
+    /* Not within a record, which OpenSSL before 3.0.14 does not check (CVE-2024-4741). From 3.2 on,
+     * it would wipe a buffer that is freed already, and crash. */
+    if (!t->keeps_buffers && SSL_has_pending(t->ssl) == 0 &&
+        strcmp(SSL_rstate_string(t->ssl), "RH") == 0 &&
+        (OpenSSL_version_num() < 0x30200000 || SSL_alloc_buffers(t->ssl) == 1)) {
+        (void)SSL_free_buffers(t->ssl);
+    }
+}
+
 /* Ends a call by flushing OpenSSL's output, including the alert of a failed handshake. */
 static int
 tls_settle(struct tls *t, int result)
@@ -318,6 +331,7 @@ tls_settle(struct tls *t, int result)
 
     t->up = t->up || SSL_is_init_finished(t->ssl) == 1;
     error = errno;
+    buffers_release(t);
     if (wire_flush(t) < 0 && verdict == 1) {
         t->failed = true;
         return -1;
@@ -484,15 +498,8 @@ tls_send(struct tls *t, struct iovec *iov, int count)
 void
 tls_keep_buffers(struct tls *t, bool keeps)
 {
-    if (keeps) {
-        (void)SSL_clear_mode(t->ssl, SSL_MODE_RELEASE_BUFFERS);
-        return;
-    }
-    (void)SSL_set_mode(t->ssl, SSL_MODE_RELEASE_BUFFERS);
-    /* Not within a record, which OpenSSL before 3.0.14 does not check (CVE-2024-4741). */
-    if (SSL_has_pending(t->ssl) == 0 && strcmp(SSL_rstate_string(t->ssl), "RH") == 0) {
-        (void)SSL_free_buffers(t->ssl);
-    }
+    t->keeps_buffers = keeps;
+    buffers_release(t);
 }
 
 bool

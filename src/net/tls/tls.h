@@ -105,8 +105,8 @@ ssize_t tls_recv_from(struct tls *t, struct slice *ahead, void *buf, size_t size
 ssize_t tls_seal(struct tls *t, struct iovec *iov, int count, struct iovec *room);
 /* Buffers those records from byte `sent` on, for tls_flush().  False if out of memory. */
 MUST_CHECK bool tls_seal_end(struct tls *t, struct iovec records, size_t sent);
-/* Keeps OpenSSL's two buffers of 17 KB between records, or frees them.  By default, OpenSSL
- * allocates, wipes and frees one for each record. */
+/* Keeps OpenSSL's two buffers of 17 KB between records, or frees them.  By default, each call
+ * allocates, wipes and frees one. */
 void tls_keep_buffers(struct tls *t, bool keeps);
 
 /* True if the handshake has succeeded. */

@@ -354,12 +354,11 @@ context_tune(SSL_CTX *ssl, const struct tls_config *config, struct err_detail *d
                        SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_IGNORE_UNEXPECTED_EOF;
 
     if (!config->only_data) {
-        options |= SSL_OP_CLEANSE_PLAINTEXT; /* wipes 16 KiB for each read, however short */
+        options |= SSL_OP_CLEANSE_PLAINTEXT; /* also wipes 16 KiB for each freed buffer */
     }
 
     SSL_CTX_set_options(ssl, options);
-    SSL_CTX_set_mode(ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
-                              SSL_MODE_RELEASE_BUFFERS);
+    SSL_CTX_set_mode(ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     SSL_CTX_set_min_proto_version(ssl, config->only_13 ? TLS1_3_VERSION : TLS1_2_VERSION);
     SSL_CTX_set_msg_callback(ssl, on_message);
     if (config->by_kernel) {

@@ -34,6 +34,7 @@ struct tls {
     bool          closed;  /* socket reads are suspended, unless filled is set */
     bool          filled;  /* the last read has filled its room, so the socket may have more */
     bool          ended;   /* the socket is at EOF */
+    bool          keeps_buffers;
     struct slice  ahead;   /* records that precede the socket's, during tls_recv_from() */
     int           asides;  /* control messages since the output was last empty */
     uint64_t      key;     /* id of the pre-shared key */
