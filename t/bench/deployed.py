@@ -90,7 +90,7 @@ DIRECT = [Setup("ketama, " + name, [LIGHT, GET, SET], {
     OURS: partial(hashed, is_encrypted=name == "encrypted"),
     BASE: partial(hashed, is_ours=False)}) for name in ("encrypted", "plain")]
 SINGLE = [
-    Setup("with io_uring", [LIGHT, GET], {OURS: single, BASE: memcached}),
+    Setup("with io_uring", [LIGHT, GET], {OURS: setups.single_with_uring, BASE: memcached}),
     Setup("without io_uring", [LIGHT, GET], {
         OURS: with_option(single, setups.NO_URING), BASE: memcached}),
     Setup("both with TLS", [GET, CONNECT], {

@@ -90,6 +90,14 @@ def single(settings: Settings, stack: ExitStack, *options: str, is_ours: bool = 
     return Side([client(settings, one, *tls)], [one])
 
 
+def single_with_uring(settings: Settings, stack: ExitStack) -> Side:
+    side = single(settings, stack)
+    with side.stores[0].conn() as conn:
+        if conn.stats(b"settings").get("io_uring") != "yes":
+            raise Missing("this machine forbids io_uring")
+    return side
+
+
 def memcached(settings: Settings, stack: ExitStack, has_tls: bool = False,
               clients: int = 1) -> Side:
     side = single(settings, stack, is_ours=False, has_tls=has_tls)

@@ -188,6 +188,14 @@ ask_set(struct script *s, unsigned key)
     want(s, "STORED\r\n");
 }
 
+/* Gives the item another form than it had, so that it is not overwritten in place. */
+static void
+ask_set_with_ttl(struct script *s, unsigned key)
+{
+    say_value(s, "set ", key, " 0 9000 ");
+    want(s, "STORED\r\n");
+}
+
 static void
 ask_set_short_lived(struct script *s, unsigned key)
 {
@@ -401,6 +409,7 @@ static const struct workload workloads[] = {
     { "set-4k", KEYS / 10, 4 << 10, 1, OPS / 8, PICK_ANY, .ask = ask_set },
     { "set-512k", 20, 512 << 10, 1, 10, PICK_ANY, .ask = ask_set },
     { "set-d32", KEYS, VALUE, DEPTH, OPS, PICK_ANY, .ask = ask_set },
+    { "set-d32-anew", ROUNDS * OPS, VALUE, DEPTH, OPS, PICK_NEXT, .ask = ask_set_with_ttl },
     { "get-pools", KEYS, VALUE, 1, OPS, PICK_ANY, .ask = ask_get, .pools = true },
     { "set-pools", KEYS, VALUE, 1, OPS, PICK_ANY, .ask = ask_set, .pools = true },
     { "get-d32-pools", KEYS, VALUE, DEPTH, OPS, PICK_ANY, .ask = ask_get, .pools = true },

@@ -27,6 +27,7 @@
 #define RECORDS 4000u /* keys that are merged by all writers at once */
 #define HELD    4     /* large values a reader keeps for a while */
 #define HOT     4u    /* the first keys: always large, and asked for and replaced all the time */
+#define SMALL   4u    /* the next keys: as hot, and of one length, so overwritten in place */
 
 struct head {
     uint32_t key, stamp, len, check;
@@ -75,7 +76,7 @@ some_key(uint64_t *seed)
 {
     uint32_t r = rnd(seed) % 8;
 
-    return rnd(seed) % (r < 2 ? HOT : r < 5 ? 200 : KEYS);
+    return rnd(seed) % (r < 3 ? HOT + SMALL : r < 5 ? 200 : KEYS);
 }
 
 static uint32_t
@@ -84,6 +85,9 @@ value_len(uint32_t key, uint64_t *seed)
     uint32_t r = rnd(seed) % 1000;
     if (key < HOT) {
         return 5000 + rnd(seed) % 3000;
+    }
+    if (key < HOT + SMALL) {
+        return 200;
     }
     if (r < 5) {
         return (uint32_t)sizeof(struct head) + rnd(seed) % LARGE;

@@ -6,6 +6,8 @@
 #define OWN_STEP (2u << 20)  /* bytes; its largest growth, so that it stays within the budget */
 #define POOLED   (96u << 10) /* bytes; the longest frame, consumed input before it, and OWN_ROOM */
 #define POOL_MAX 8u
+/* bytes; a shorter remainder is seldom that of a long frame, and must not hold so much memory */
+#define POOLED_MIN 1024u
 
 /* Makes the capacity exactly cap bytes. Doubling would waste up to half of the node's budget. */
 static bool
@@ -103,7 +105,7 @@ recvbuf_detach(struct recvbuf *in, struct freelist *pool)
     if (in->is_own && (in->own.cap <= RECVBUF_GATHER_MAX || in->rest.len > in->own.cap / 4)) {
         return true;
     }
-    return rest_copy(in, pool);
+    return rest_copy(in, in->rest.len >= POOLED_MIN ? pool : NULL);
 }
 
 void

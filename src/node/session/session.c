@@ -318,7 +318,8 @@ bool
 session_park(struct session *s)
 {
     struct client *d = &s->client_state;
-    bool ok = true, is_in_frame = d->serve && (d->waiting || d->in.rest.len == 0);
+    bool ok = true, is_in_frame = d->serve && (d->waiting || d->in.rest.len == 0) &&
+                                  d->worker->buffers.level == BUFFER_AMPLE;
 
     assert(!worker_session(d->worker) || worker_session(d->worker) == s);
     if (!recvbuf_detach(&d->in, is_in_frame ? &d->worker->frame_spare : NULL)) {
