@@ -165,8 +165,9 @@ void store_offer_tombstone(struct store_ctx *c, struct slice key, uint64_t hash,
  * sender of the record has then lost that write, or has never had it. */
 bool store_knows_newer(struct store *s, uint64_t hash, const struct store_record *record);
 /* True if the last removal of the key was of the record's version, with a later touch that may have
- * come at this time of day or after it. */
-bool store_knows_later_touch(struct store *s, const struct store_record *record, int64_t since_ms);
+ * come at this time of day or after it. *ret: the note on a touch of any time, or version 0. */
+bool store_knows_later_touch(struct store *s, const struct store_record *record, int64_t since_ms,
+                             struct removal_note *ret);
 /*
  * While keep is true, tombstones outlive their time; the oldest go when their memory runs out.
  * Looks at up to budget buckets for released ones, and returns true if there are more to look at.

@@ -12,6 +12,7 @@
  */
 #pragma once
 #include "proto/peer.h"
+#include "types/removal_note.h"
 
 /* in one frame: each may cause a tombstone, for which the write-ahead log must have room */
 #define INVALIDATION_KEYS_MAX 128u
@@ -30,3 +31,5 @@ void invalidation_step(struct peers *p);
 
 /* Sends a frame of REMOVALS if the link and its node can take it; true if so. l may be NULL. */
 bool invalidation_send(struct link *l, const struct peer_frame *f, const char *body);
+/* The same with one exact note, for the link's own node. */
+bool invalidation_send_note(struct link *l, struct removal_note key);

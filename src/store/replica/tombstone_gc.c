@@ -176,13 +176,15 @@ store_knows_newer(struct store *s, uint64_t hash, const struct store_record *rec
 }
 
 bool
-store_knows_later_touch(struct store *s, const struct store_record *record, int64_t since_ms)
+store_knows_later_touch(struct store *s, const struct store_record *record, int64_t since_ms,
+                        struct removal_note *ret)
 {
-    struct removal_note note =
-        removals_find(&s->removals, record->key, store_hash(record->key)).exact;
-
-    return note.version == record->version && note.touches > record->touches &&
-           touch_latest(note.version, note.touches) / USEC_PER_MSEC >= since_ms;
+    *ret = removals_find(&s->removals, record->key, store_hash(record->key)).exact;
+    if (ret->version != record->version || ret->touches <= record->touches) {
+        ret->version = 0;
+    }
+    return ret->version != 0 &&
+           touch_latest(ret->version, ret->touches) / USEC_PER_MSEC >= since_ms;
 }
 
 /* -- notes for other nodes and later runs ------------------------------------------------------ */

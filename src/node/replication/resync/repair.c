@@ -1,6 +1,7 @@
 #include "node/replication/resync/repair.h"
 #include "cluster/view_quorum.h"
 #include "node/peer/peers.h"
+#include "node/replication/invalidation.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/quorum.h"
 #include "node/replication/resync/handoff.h"
@@ -270,7 +271,7 @@ repair_refute(struct worker *w, const struct store_record *r)
 
 /* listed_ms: the time of day of the list. */
 static void
-repair_record(const struct link *l, const struct record *r, int64_t listed_ms)
+repair_record(struct link *l, const struct record *r, int64_t listed_ms)
 {
     struct worker *w = l->peers->worker;
     uint64_t hash = store_hash(r->key);
@@ -278,6 +279,7 @@ repair_record(const struct link *l, const struct record *r, int64_t listed_ms)
     struct listed theirs = { .primary = peers_at(l->peers, primary), .key = r->key,
                              .version = r->version, .touches = r->touches };
     struct store_record probe = { .key = r->key, .version = r->version, .touches = r->touches };
+    struct removal_note touch;
 
     if (r->tombstone || !theirs.primary || !member_can(&w->view->node[primary].info, CAN_OFFERS)) {
         return;
@@ -285,9 +287,13 @@ repair_record(const struct link *l, const struct record *r, int64_t listed_ms)
     store_show(w->ctx, hash, STORE_ANY, newer_offer, &theirs);
     /* A touch comes without its value, so it leaves a note here. It may have overtaken the list,
      * and a tombstone would delete the touched value too. */
-    if (theirs.is_held ||
-        store_knows_later_touch(w->node->store, &probe, listed_ms - SAME_MOMENT / USEC_PER_MSEC)) {
+    int64_t since_ms = listed_ms - SAME_MOMENT / USEC_PER_MSEC;
+
+    if (theirs.is_held || store_knows_later_touch(w->node->store, &probe, since_ms, &touch)) {
         return;
+    }
+    if (touch.version != 0 && invalidation_send_note(l, touch)) {
+        return; /* that node drops its own copy */
     }
     doubts_select(w, r, hash, &probe);
     if (store_decide_handoff(w->ctx, &probe) == STORE_PURGED) {

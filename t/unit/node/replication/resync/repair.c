@@ -190,7 +190,7 @@ Test(repair, older_value_goes_if_the_missed_write_was_evicted)
     }
 }
 
-Test(repair, touch_that_may_have_overtaken_the_list_deletes_no_key)
+Test(repair, listed_copy_that_has_missed_a_touch_goes_without_a_tombstone)
 {
     struct worker *w = m.node[FORMER].worker;
     struct store_record touch = { .key = key_slice(), .touches = 1 };
@@ -212,7 +212,10 @@ Test(repair, touch_that_may_have_overtaken_the_list_deletes_no_key)
         size_t len = PEER_PAGE_HEAD + record_codec_write(&listed, list + PEER_PAGE_HEAD);
 
         cr_assert(repair_on_records(m.wire[FORMER][NEXT].link, &f, slice_of(list, len)));
-        cr_expect_eq(deletions(), is_later);
+        pass(5 * MSEC);
+        cr_expect_eq(store_presence_of(m.node[NEXT].worker->ctx, store_hash(touch.key)),
+                     is_later ? STORE_NO_RECORD : STORE_HAS_VALUE,
+                     "unless the touch may have overtaken the list");
     }
 }
 
