@@ -169,8 +169,41 @@ def directory_of_another_cluster_joins():
             tap.is_(lacking(c.node(0), ENDED, b"alone"), ENDED, "deleted keys stay deleted")
 
 
+def stop_together(c):
+    for node in c.running():
+        node.proc.terminate()
+    for node in c.running():
+        node.wait()
+        c.kill(node.index)
+
+
+def one_node_of_a_stopped_cluster_has_a_wrong_directory():
+    """Both clusters have the same ids. The older one has the higher ring."""
+    for is_older in False, True:
+        with tempfile.TemporaryDirectory() as top, cluster() as one, cluster() as two:
+            def start(c, index, owner):
+                c.restart(index, node_id=f"n{index}", data_dir=f"{top}/{id(owner)}-{index}")
+
+            for c in one, two:
+                c.power_off()
+                for index in range(3):
+                    start(c, index, c)
+                c.agree()
+                c.rest()
+            ours, other = (two, one) if is_older else (one, two)
+            store(ours.node(0), OURS, b"cluster")
+            stop_together(ours)
+            flush(other.node(0))
+            write_the_same_keys(other.node(0))
+            stop_together(other)
+            for index in range(3):
+                start(ours, index, ours if index else other)
+            expect_all_keys(ours, "the other cluster is " + ("older" if is_older else "newer"), [])
+
+
 if __name__ == "__main__":
     tap.run([node_without_join_is_told_to_join, last_node_of_another_cluster_joins,
              delayed_flush_ends_with_the_join,
              isolated_node_refuses_to_flush_and_its_writes_yield,
-             standalone_directory_joins_and_restarts, directory_of_another_cluster_joins])
+             standalone_directory_joins_and_restarts, directory_of_another_cluster_joins,
+             one_node_of_a_stopped_cluster_has_a_wrong_directory])

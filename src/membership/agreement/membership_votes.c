@@ -85,30 +85,40 @@ membership_votes_is_premature(const struct membership *c, const struct vote_ring
     return has_others && is_related && now - consensus_founded_at(r->cluster) < FOUNDED_NEW;
 }
 
-/* Counts the nodes of a ring that run. An isolated node suspects the others for long. */
+/* Counts the nodes of a ring that run. An isolated node suspects the others for long. with_ring:
+ * only those that use it or have saved it, because another cluster may have the same ids. */
 static unsigned
-running_count(const struct membership *c, const struct ring_entries *entries)
+running_count(const struct membership *c, const struct ring_entries *entries, bool with_ring)
 {
+    uint64_t digest = ring_entries_digest(entries);
     unsigned count = 0;
 
     for (const struct ring_entry *op = NULL; ring_entries_next(entries, &op);) {
         struct swim_member m;
 
         count += op->kind == RING_ENTRY_MEMBER && op->weight > 0 &&
-                 swim_member_find(c->swim, op->node, &m) && m.state == MEMBER_ALIVE;
+                 swim_member_find(c->swim, op->node, &m) && m.state == MEMBER_ALIVE &&
+                 (!with_ring || m.info->nonce == op->run || m.info->ring_digest == digest);
     }
     return count;
 }
 
-/* True if this node has just started from the files of another cluster, and meets one that runs.
- * No client relies on its keys then. The remains of a cluster may be the foreign side instead. */
 static bool
-files_are_foreign(const struct membership *c, const struct vote_ring *was)
+ring_runs(const struct membership *c, const struct ring_entries *entries)
 {
-    const struct consensus_status *s = status_of(c);
+    return 2 * running_count(c, entries, true) > ring_plan_size(entries);
+}
 
-    return was != &c->ring->agreed && was->generation != 0 && was->cluster != s->ring.cluster &&
-           2 * running_count(c, s->entries) > ring_plan_size(s->entries);
+/* True if this node has started from its files, their cluster has had no majority since, and the
+ * ring is that of another one. Either side may then have a wrong data directory. */
+static bool
+files_are_disputed(const struct membership *c, const struct vote_ring *r)
+{
+    const struct vote_ring *saved = &c->saved->rings.vote.ring;
+
+    return saved->generation != 0 && r->generation != 0 && r->cluster != saved->cluster &&
+           !c->votes->had_majority &&
+           (c->ring->agreed.generation == 0 || c->ring->agreed.cluster == saved->cluster);
 }
 
 /* True if this node takes its first ring of a cluster, and has so far been alone, isolated or in a
@@ -137,7 +147,7 @@ foreign_files_yield(struct membership *c, usec_t now)
         store_end_lone_life(c->node->store, false, now);
     }
     membership_data_is_damaged(c);
-    membership_coverage_on_records(c, 0, 1, 1);
+    membership_coverage_on_foreign_records(c);
 }
 
 /* Uses a copy of these entries, with the changes. draft: 0 if they are the agreed ones. */
@@ -148,7 +158,8 @@ ring_use(struct membership *c, const struct ring_entries *entries,
     struct ring_entries *copy = ring_entries_copy(entries, changes);
     bool is_first = c->ring->agreed.generation == 0 && c->self.phase == PHASE_JOINING;
     const struct vote_ring *was = is_first ? &c->saved->rings.vote.ring : &c->ring->agreed;
-    bool is_foreign = files_are_foreign(c, was);
+    bool is_foreign =
+        files_are_disputed(c, &status_of(c)->ring) && ring_runs(c, status_of(c)->entries);
 
     if (!copy) {
         metric_add(c->metrics, M_MALLOC_FAILS, 1);
@@ -225,11 +236,13 @@ cluster_stays(struct membership *c, const struct vote_ring *r, const struct ring
               usec_t now)
 {
     const struct consensus_status *s = status_of(c);
+    /* Nodes without files may be members of the other ring that have restarted. */
+    bool has_files = c->saved->rings.vote.ring.cluster == s->ring.cluster;
 
     return r->cluster != s->ring.cluster && ring_plan_order(r, &s->ring) > 0 &&
-           running_count(c, s->entries) > 1 && c->self.search == SEARCH_DONE &&
+           running_count(c, s->entries, false) > 1 && c->self.search == SEARCH_DONE &&
            !membership_votes_is_premature(c, &s->ring, s->entries, entries, now) &&
-           running_count(c, s->entries) > running_count(c, entries) &&
+           running_count(c, s->entries, has_files) > running_count(c, entries, has_files) &&
            consensus_outrank(c->consensus, r);
 }
 
@@ -240,6 +253,10 @@ membership_votes_learn(struct membership *c, const struct membership_rings *hear
     const struct ring_entries *agreed = membership_rings_agreed(heard);
     uint64_t digest = ring_entries_digest(heard->used);
 
+    if (files_are_disputed(c, &vote->ring) && !ring_runs(c, agreed) &&
+        now < c->life->join_until + MEMBERSHIP_RESUME_WAIT) {
+        return; /* its own cluster may yet resume, and then stays */
+    }
     membership_disk_resume(c, &vote->ring, now);
     if (cluster_stays(c, &vote->ring, agreed, now)) {
         return;
@@ -381,6 +398,7 @@ membership_votes_step(struct membership *c, usec_t now)
     v->now = now;
     membership_wake_by(c, consensus_step(c->consensus, &report, now));
     ring_follow(c, now);
+    v->had_majority = v->had_majority || ring_runs(c, status_of(c)->entries);
     draft_step(c, now);
 }
 

@@ -15,6 +15,7 @@ struct membership_votes {
     struct ring_changes request; /* open */
     usec_t request_at;
     usec_t stalled_at; /* since when live voters owe it a decision; 0: they do not */
+    bool had_majority; /* most nodes of its ring have run with it, since this node started */
     usec_t now;        /* of the current call */
 };
 

@@ -6,8 +6,6 @@
 #include "proto/gossip_codec.h"
 #include <string.h>
 
-#define RESUME_WAIT (60 * USEC_PER_SEC) /* for most nodes of a stopped cluster to start */
-
 /* -- this node --------------------------------------------------------------------------------- */
 
 /* True while the ring of its last run says where this node belongs. Its seeds come first: an
@@ -294,7 +292,8 @@ sender_is_remnant(const struct membership *c, node_id id, const struct sender *s
 
     return s->is_isolated && s->rank > 1 && saved != 0 && s->cluster != saved &&
            !ring_entries_find(c->saved->rings.used, id) &&
-           !consensus_status(c->consensus)->has_majority && now < c->life->join_until + RESUME_WAIT;
+           !consensus_status(c->consensus)->has_majority &&
+           now < c->life->join_until + MEMBERSHIP_RESUME_WAIT;
 }
 
 node_id

@@ -6,6 +6,8 @@
 #pragma once
 #include "membership/knowledge/membership_ring.h"
 
+#define MEMBERSHIP_RESUME_WAIT (60 * USEC_PER_SEC) /* for most nodes of a stopped cluster */
+
 /* A stop only moves down this list, and can end in any stage. */
 enum stop_stage { STOP_NONE, STOP_ANNOUNCED, STOP_KEEPING, STOP_DRAINING };
 

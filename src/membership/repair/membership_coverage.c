@@ -19,6 +19,13 @@ membership_coverage_on_records(struct membership *c, usec_t sure_until, usec_t w
     c->coverage->clustered_at = 0; /* the next step finds it from the saved ring */
 }
 
+void
+membership_coverage_on_foreign_records(struct membership *c)
+{
+    c->coverage->degraded.clear_at = c->coverage->uncovered.clear_at = 1;
+    c->out.view_stale = true;
+}
+
 bool
 membership_coverage_message(const struct membership *c, struct gossip_message *ret)
 {

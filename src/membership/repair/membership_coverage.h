@@ -29,6 +29,8 @@ struct membership_coverage {
  * All members were last present at whole_at, and all but replaced ones at covered_at. */
 void membership_coverage_on_records(struct membership *c, usec_t sure_until, usec_t whole_at,
                                     usec_t covered_at);
+/* Its records have had no write of this cluster. */
+void membership_coverage_on_foreign_records(struct membership *c);
 void membership_coverage_on_entry(struct membership *c, const struct ring_entry *was,
                                   const struct ring_entry *is, usec_t now);
 /* Makes the GOSSIP_DIGEST for the saved ring. Returns false unless the cluster is degraded. */
