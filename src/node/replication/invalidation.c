@@ -27,8 +27,11 @@ invalidation_send(struct link *l, const struct peer_frame *f, const char *body)
 bool
 invalidation_send_note(struct link *l, struct removal_note key)
 {
-    struct peer_frame f = { .type = PEER_REMOVALS, .flags = PEER_RELAYED, .to = l->node,
-                            .count = 1, .body_len = BLOCK_NOTE };
+    struct peer_frame f = { .type = PEER_REMOVALS,
+                            .flags = PEER_RELAYED,
+                            .to = l->node,
+                            .count = 1,
+                            .body_len = BLOCK_NOTE };
     char body[BLOCK_NOTE];
 
     key.digest = peers_node_can(l, CAN_DIGESTS) ? key.digest : 0;
