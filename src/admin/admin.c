@@ -243,14 +243,10 @@ path_of_page(struct slice path)
 static bool
 call_route(struct call *c)
 {
-    struct slice path = c->request->target, method = c->request->method;
-    const char *mark = path.len > 0 ? memchr(path.ptr, '?', path.len) : NULL;
+    struct slice query = c->request->target, method = c->request->method;
+    struct slice path = path_of_page(slice_take(&query, '?'));
 
-    if (mark) {
-        c->query = slice_from(path, (size_t)(mark + 1 - path.ptr));
-        path.len = (size_t)(mark - path.ptr);
-    }
-    path = path_of_page(path);
+    c->query = query;
     for (const struct admin_route *r = admin_routes; r->method; r++) {
         if (!path_fits(path, r, &c->tail)) {
             continue;

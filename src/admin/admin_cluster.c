@@ -251,12 +251,12 @@ put_ranges(struct json *j, struct slice rows)
 
     json_open(j, "ranges", '[');
     while (stat_rows_next(&rows, &name, &value)) {
-        const char *dash = name.len > 0 ? memchr(name.ptr, '-', name.len) : NULL;
+        struct slice last = name, first = slice_take(&last, '-');
 
-        if (dash) {
+        if (first.len < name.len) {
             json_open(j, NULL, '{');
-            stat_json_put(j, "first", slice_of(name.ptr, (size_t)(dash - name.ptr)));
-            stat_json_put(j, "last", slice_from(name, (size_t)(dash + 1 - name.ptr)));
+            stat_json_put(j, "first", first);
+            stat_json_put(j, "last", last);
             admin_json_text(j, "node", value);
             json_close(j, '}');
         }

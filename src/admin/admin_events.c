@@ -87,16 +87,11 @@ static bool
 field_next(struct slice *rest, struct slice *ret_name, struct slice *ret_value)
 {
     while (rest->len > 0) {
-        const char *blank = memchr(rest->ptr, ' ', rest->len);
-        size_t len = blank ? (size_t)(blank - rest->ptr) : rest->len;
-        const char *sign = len > 0 ? memchr(rest->ptr, '=', len) : NULL;
+        struct slice field = slice_take(rest, ' ');
 
-        if (sign) {
-            *ret_name = slice_of(rest->ptr, (size_t)(sign - rest->ptr));
-            *ret_value = slice_of(sign + 1, len - ret_name->len - 1);
-        }
-        *rest = slice_from(*rest, blank ? len + 1 : len);
-        if (sign) {
+        *ret_value = field;
+        *ret_name = slice_take(ret_value, '=');
+        if (ret_name->len < field.len) {
             return true;
         }
     }
@@ -127,12 +122,11 @@ key_fits(struct slice key, const struct admin_prefix *prefix)
 static void
 put_time(struct json *j, struct slice ts)
 {
-    const char *dot = ts.len > 0 ? memchr(ts.ptr, '.', ts.len) : NULL;
     uint64_t seconds = 0, usec = 0;
     struct buf text = { 0 };
 
-    if (dot && num_parse_u64(slice_of(ts.ptr, (size_t)(dot - ts.ptr)), &seconds) &&
-        num_parse_u64(slice_from(ts, (size_t)(dot + 1 - ts.ptr)), &usec) && usec < 1000000) {
+    if (num_parse_u64(slice_take(&ts, '.'), &seconds) && num_parse_u64(ts, &usec) &&
+        usec < 1000000) {
         j->failed = j->failed || !buf_printf(&text, "%llu.%06llu", (unsigned long long)seconds,
                                              (unsigned long long)usec);
         json_put_raw(j, "time", slice_of(text.ptr, text.len));

@@ -16,16 +16,12 @@ admin_query(struct call *c, const char *name, char *out, size_t size, size_t *re
     struct slice rest = c->query;
 
     while (rest.len > 0) {
-        const char *end = memchr(rest.ptr, '&', rest.len);
-        struct slice part = slice_of(rest.ptr, end ? (size_t)(end - rest.ptr) : rest.len);
-        const char *sign = part.len > 0 ? memchr(part.ptr, '=', part.len) : NULL;
+        struct slice part = slice_take(&rest, '&'), value = part;
 
-        rest = slice_from(rest, end ? part.len + 1 : part.len);
-        if (!sign || !slice_is(slice_of(part.ptr, (size_t)(sign - part.ptr)), name)) {
+        if (!slice_is(slice_take(&value, '='), name) || part.len == strlen(name)) {
             continue;
         }
-        part = slice_from(part, (size_t)(sign + 1 - part.ptr));
-        if (!uri_decode_query(part, out, size, ret_len)) {
+        if (!uri_decode_query(value, out, size, ret_len)) {
             admin_refuse(c->response, 400,
                          "%s= has more than %zu bytes, or a %% without its digits", name, size);
             return QUERY_BAD;
@@ -56,12 +52,9 @@ query_is_repeated(struct slice query, struct slice name)
     unsigned count = 0;
 
     while (query.len > 0) {
-        const char *end = memchr(query.ptr, '&', query.len);
-        size_t len = end ? (size_t)(end - query.ptr) : query.len;
+        struct slice part = slice_take(&query, '&');
 
-        count += len > name.len && query.ptr[name.len] == '=' &&
-                 memcmp(query.ptr, name.ptr, name.len) == 0;
-        query = slice_from(query, end ? len + 1 : len);
+        count += part.len > name.len && slice_eq(slice_take(&part, '='), name);
     }
     return count > 1;
 }
@@ -72,13 +65,10 @@ admin_query_fits(struct call *c)
     struct slice rest = c->query;
 
     while (c->route->does != ADMIN_ROUTE_READS && rest.len > 0) {
-        const char *end = memchr(rest.ptr, '&', rest.len);
-        struct slice part = slice_of(rest.ptr, end ? (size_t)(end - rest.ptr) : rest.len);
-        const char *sign = part.len > 0 ? memchr(part.ptr, '=', part.len) : NULL;
-        struct slice name = slice_of(part.ptr, sign ? (size_t)(sign - part.ptr) : part.len);
+        struct slice part = slice_take(&rest, '&'), value = part, name = slice_take(&value, '=');
+        const bool sign = name.len < part.len;
         const int len = (int)(name.len < 64 ? name.len : 64);
 
-        rest = slice_from(rest, end ? part.len + 1 : part.len);
         if (part.len == 0) {
             continue; /* "&&" */
         }
@@ -217,11 +207,10 @@ admin_status_of_reply(struct slice answer, struct err_detail *ret_why)
         { RPL_DENIED_KEY, 403 },      { RPL_DENIED_WRITE, 403 },  { RPL_DENIED_COMMAND, 403 },
     };
     static const char client[] = "CLIENT_ERROR ", server[] = "SERVER_ERROR ";
-    const char *end = answer.len > 0 ? memchr(answer.ptr, '\r', answer.len) : NULL;
     unsigned status;
     bool by_client;
 
-    answer.len = end ? (size_t)(end - answer.ptr) : answer.len;
+    answer = slice_before(answer, '\r');
     by_client = answer.len > sizeof client && memcmp(answer.ptr, client, sizeof client - 1) == 0;
     status = by_client ? 400 : 503;
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {

@@ -83,16 +83,6 @@ where_command(const struct key *k, struct slice ret[WHERE_PARTS])
     ret[3] = SLICE("\r\n");
 }
 
-static struct slice
-word_next(struct slice *rest)
-{
-    const char *blank = rest->len > 0 ? memchr(rest->ptr, ' ', rest->len) : NULL;
-    struct slice word = slice_of(rest->ptr, blank ? (size_t)(blank - rest->ptr) : rest->len);
-
-    *rest = slice_from(*rest, blank ? word.len + 1 : word.len);
-    return word;
-}
-
 void
 admin_key_node(struct call *c, const struct key *k, struct admin_primary *ret)
 {
@@ -108,7 +98,7 @@ admin_key_node(struct call *c, const struct key *k, struct admin_primary *ret)
     /* The main command has completed, so a failure here is ignored. */
     if (!c->admin->backend.ask(c->admin->backend.arg, part, WHERE_PARTS, &answer, NULL)) {
         acting = stat_rows_find(slice_of(answer.ptr, answer.len), "acting");
-        id = word_next(&acting);
+        id = slice_take(&acting, ' ');
         if (!slice_is(id, "0")) {
             name = stat_rows_find_of(slice_of(answer.ptr, answer.len), id, "name");
             snprintf(ret->id, sizeof ret->id, "%.*s", (int)id.len, id.ptr);
@@ -148,13 +138,11 @@ struct slice
 admin_flag(struct slice line, char letter)
 {
     while (line.len > 0) {
-        const char *blank = memchr(line.ptr, ' ', line.len);
-        size_t len = blank ? (size_t)(blank - line.ptr) : line.len;
+        struct slice word = slice_take(&line, ' ');
 
-        if (len > 1 && line.ptr[0] == letter) {
-            return slice_of(line.ptr + 1, len - 1);
+        if (word.len > 1 && word.ptr[0] == letter) {
+            return slice_from(word, 1);
         }
-        line = slice_from(line, blank ? len + 1 : len);
     }
     return SLICE("");
 }
@@ -267,7 +255,7 @@ admin_get(struct call *c)
 static void
 put_holder(struct json *j, struct slice value, struct slice rows)
 {
-    struct slice id = word_next(&value), client = word_next(&value);
+    struct slice id = slice_take(&value, ' '), client = slice_take(&value, ' ');
 
     if (slice_is(client, "-")) {
         json_put_null(j, NULL);

@@ -327,10 +327,10 @@ put_latencies(struct prom *p, struct slice rows)
 
     family(p, "command_duration_seconds");
     while (stat_rows_next(&rest, &name, &value)) {
-        const char *colon = memchr(name.ptr, ':', name.len);
+        struct slice kind = slice_take(&name, ':');
 
-        if (colon && slice_is(slice_from(name, (size_t)(colon - name.ptr)), ":count")) {
-            put_histogram(p, rows, slice_of(name.ptr, (size_t)(colon - name.ptr)));
+        if (slice_is(name, "count")) {
+            put_histogram(p, rows, kind);
         }
     }
 }

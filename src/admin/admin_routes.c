@@ -232,10 +232,8 @@ const struct admin_route admin_routes[] = {
 void
 admin_show(struct call *c)
 {
-    struct slice path = c->request->target;
-    const char *mark = memchr(path.ptr, '?', path.len);
+    struct slice path = slice_before(c->request->target, '?');
 
-    path.len = mark ? (size_t)(mark - path.ptr) : path.len;
     for (const struct admin_file *f = admin_page; f->path; f++) {
         if (!slice_is(path, f->path)) {
             continue;

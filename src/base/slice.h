@@ -42,3 +42,21 @@ slice_from(struct slice a, size_t n)
 {
     return (struct slice){ a.ptr + n, a.len - n };
 }
+
+/* Returns the text before the first separator, or all of it. Advances *rest past both. */
+static inline struct slice
+slice_take(struct slice *rest, char separator)
+{
+    const char *end = rest->len > 0 ? memchr(rest->ptr, separator, rest->len) : NULL;
+    struct slice part = slice_of(rest->ptr, end ? (size_t)(end - rest->ptr) : rest->len);
+
+    *rest = rest->len > 0 ? slice_from(*rest, part.len + (end != NULL)) : *rest;
+    return part;
+}
+
+/* The same without advancing. */
+static inline struct slice
+slice_before(struct slice text, char separator)
+{
+    return slice_take(&text, separator);
+}

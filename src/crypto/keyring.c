@@ -188,11 +188,7 @@ keyring_step(struct keyring *r, const struct keyring *goal)
 static struct slice
 line_take(struct slice *text)
 {
-    struct slice line = lines_take(text);
-    const char *end = line.len > 0 ? memchr(line.ptr, '#', line.len) : NULL;
-
-    line.len = end ? (size_t)(end - line.ptr) : line.len;
-    return lines_trim(line);
+    return lines_trim(slice_before(lines_take(text), '#'));
 }
 
 /* Returns an error message, or NULL. */

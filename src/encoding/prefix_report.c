@@ -60,17 +60,6 @@ number_of(struct slice value)
     return strtod(text, NULL);
 }
 
-/* Takes the text before the next mark off *rest, and the mark. */
-static struct slice
-part_take(struct slice *rest, char mark)
-{
-    const char *end = rest->len > 0 ? memchr(rest->ptr, mark, rest->len) : NULL;
-    struct slice part = slice_of(rest->ptr, end ? (size_t)(end - rest->ptr) : rest->len);
-
-    *rest = slice_from(*rest, part.len + (end != NULL));
-    return part;
-}
-
 /* Reads "SIZE KEY SIZE KEY".  Returns false if out of memory. */
 static bool
 largest_add(struct prefix_report *r, struct prefix_tree_node *n, struct slice value)
@@ -81,8 +70,9 @@ largest_add(struct prefix_report *r, struct prefix_tree_node *n, struct slice va
         size_t len;
         uint32_t size;
 
-        if (!num_parse_u32(part_take(&value, ' '), &size) ||
-            !uri_decode(part_take(&value, ' '), key + 1, PREFIX_REPORT_KEY_MAX, &len) || len == 0) {
+        if (!num_parse_u32(slice_take(&value, ' '), &size) ||
+            !uri_decode(slice_take(&value, ' '), key + 1, PREFIX_REPORT_KEY_MAX, &len) ||
+            len == 0) {
             break;
         }
         key[0] = (char)len;
@@ -132,7 +122,7 @@ prefix_report_add(struct prefix_report *r, struct slice rows)
         if (m < PREFIX_MEASURES) {
             r->total[m] += number_of(value);
         }
-        (void)part_take(&name, ':');
+        (void)slice_take(&name, ':');
         m = prefix_report_measure(name);
         if (slice_is(name, "prefix")) {
             n = node_of(r->tree, value);

@@ -59,17 +59,16 @@ group_put(struct json *j, struct slice *rest, struct slice head, unsigned depth)
     while (stat_rows_next(&next, &name, &value) && name.len >= head.len &&
            slice_eq(slice_of(name.ptr, head.len), head)) {
         struct slice tail = slice_from(name, head.len);
-        const char *colon = tail.len > 0 ? memchr(tail.ptr, ':', tail.len) : NULL;
+        struct slice part = slice_before(tail, ':');
 
-        if (!colon || depth == NAME_PARTS_MAX) {
+        if (part.len == tail.len || depth == NAME_PARTS_MAX) {
             stat_json_put_row(j, tail, value);
             *rest = next;
             continue;
         }
-        tail.len = (size_t)(colon - tail.ptr);
-        json_name(j, tail);
+        json_name(j, part);
         json_open(j, NULL, '{');
-        group_put(j, rest, slice_of(name.ptr, head.len + tail.len + 1), depth + 1);
+        group_put(j, rest, slice_of(name.ptr, head.len + part.len + 1), depth + 1);
         json_close(j, '}');
         next = *rest;
     }

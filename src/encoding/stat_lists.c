@@ -2,20 +2,10 @@
 #include "encoding/namespace_text.h"
 #include "encoding/stat_rows.h"
 
-static struct slice
-part_take(struct slice *rest, char separator)
-{
-    const char *end = rest->len > 0 ? memchr(rest->ptr, separator, rest->len) : NULL;
-    struct slice part = slice_of(rest->ptr, end ? (size_t)(end - rest->ptr) : rest->len);
-
-    *rest = rest->len > 0 ? slice_from(*rest, part.len + (end != NULL)) : *rest;
-    return part;
-}
-
 struct slice
 stat_lists_next(struct slice *commands)
 {
-    return part_take(commands, ',');
+    return slice_take(commands, ',');
 }
 
 bool
@@ -58,7 +48,7 @@ keys_add(struct slice name, struct slice value, bool has_sizes, struct slice pre
     bool ok = buf_printf(out, "STAT %.*s", (int)name.len, name.ptr);
 
     for (unsigned i = has_sizes; ok && value.len > 0; i += has_sizes) {
-        struct slice word = part_take(&value, ' ');
+        struct slice word = slice_take(&value, ' ');
 
         if (i % 2 == 0 && (!namespace_text_strip(prefix, &word) || word.len == 0)) {
             word = SLICE("-");
@@ -83,7 +73,7 @@ rows_move(struct slice command, struct slice *rest, enum stat_lists_hide hide, s
 
     for (struct slice row = *rest, name, value; ok && stat_rows_next(rest, &name, &value);
          row = *rest) {
-        struct slice field = name, entry = part_take(&field, ':');
+        struct slice field = name, entry = slice_take(&field, ':');
         bool is_largest = slice_is(field, "largest");
 
         if (prefix.len > 0 && !slice_eq(entry, last)) {
@@ -121,11 +111,11 @@ stat_lists_join(struct slice commands, struct slice *replies, enum stat_lists_hi
             !rows_move(one, replies, hide, key_prefix, out)) {
             return ERR_NOMEM;
         }
-        struct slice last = part_take(replies, '\n');
+        struct slice last = slice_take(replies, '\n');
 
         out->len = slice_is(last, "END\r") ? out->len : before;
         if (out->len == start) {
-            *replies = part_take(&last, '\r');
+            *replies = slice_take(&last, '\r');
             return ERR_DENIED;
         }
     }

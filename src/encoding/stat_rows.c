@@ -19,18 +19,13 @@ line_end(struct slice text)
 bool
 stat_rows_next(struct slice *rest, struct slice *ret_name, struct slice *ret_value)
 {
-    const char *end = rest->len > 5 ? line_end(*rest) : NULL, *blank;
+    const char *end = rest->len > 5 ? line_end(*rest) : NULL;
 
     if (!end || memcmp(rest->ptr, "STAT ", 5) != 0) {
         return false;
     }
-    *ret_name = slice_of(rest->ptr + 5, (size_t)(end - rest->ptr) - 5);
-    *ret_value = (struct slice){ end, 0 };
-    blank = ret_name->len > 0 ? memchr(ret_name->ptr, ' ', ret_name->len) : NULL;
-    if (blank) {
-        *ret_value = slice_of(blank + 1, (size_t)(end - blank) - 1);
-        ret_name->len = (size_t)(blank - ret_name->ptr);
-    }
+    *ret_value = slice_of(rest->ptr + 5, (size_t)(end - rest->ptr) - 5);
+    *ret_name = slice_take(ret_value, ' ');
     end += end + 1 < rest->ptr + rest->len ? 2 : 1;
     *rest = slice_from(*rest, (size_t)(end - rest->ptr));
     return true;

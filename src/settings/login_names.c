@@ -18,11 +18,7 @@ name_decode(struct slice text, struct login_name *ret)
 static struct slice
 item_take(struct slice *list)
 {
-    const char *comma = memchr(list->ptr, ',', list->len);
-    struct slice item = slice_of(list->ptr, comma ? (size_t)(comma - list->ptr) : list->len);
-
-    *list = slice_from(*list, item.len + (comma != NULL));
-    return lines_trim(item);
+    return lines_trim(slice_take(list, ','));
 }
 
 bool

@@ -79,17 +79,6 @@ word_take(struct slice *line)
     return slice_of(line->ptr - len, len);
 }
 
-/* Consumes the text up to a separator, and that too. */
-static struct slice
-part_take(struct slice *text, char separator)
-{
-    const char *end = memchr(text->ptr, separator, text->len);
-    struct slice part = slice_of(text->ptr, end != NULL ? (size_t)(end - text->ptr) : text->len);
-
-    *text = slice_from(*text, part.len + (end != NULL));
-    return part;
-}
-
 /* Decodes a prefix or a user's name. Refuses the bytes that look like a syntax which the file does
  * not have: the pool would silently match no key. */
 static bool
@@ -129,7 +118,7 @@ share_parse(struct slice text, uint32_t *ret)
 {
     uint32_t whole, fraction = 0;
 
-    if (!num_token_u32(part_take(&text, '.'), &whole) || whole > 100 || text.len > 4 ||
+    if (!num_token_u32(slice_take(&text, '.'), &whole) || whole > 100 || text.len > 4 ||
         (text.len > 0 && !num_token_u32(text, &fraction))) {
         return false;
     }
@@ -243,7 +232,7 @@ option_set(struct parser *p, unsigned id, enum option option, struct slice value
         prefix_add(p, id, value);
     } else if (option == USERS || option == READERS) {
         do {
-            user_add(p, id, option, part_take(&value, ','));
+            user_add(p, id, option, slice_take(&value, ','));
         } while (value.len > 0);
     } else if (option == RESERVE || option == MAX) {
         size_set(p, option, value, option == MAX ? &pool->max : &pool->reserve);
@@ -264,7 +253,7 @@ option_set(struct parser *p, unsigned id, enum option option, struct slice value
 static void
 option_parse(struct parser *p, unsigned id, struct slice word, unsigned *given)
 {
-    struct slice value = word, name = part_take(&value, '=');
+    struct slice value = word, name = slice_take(&value, '=');
     char shown[SHOWN_MAX];
     struct nearest hint = { .typed = word_show(name, shown) };
     enum option option = 0;

@@ -276,12 +276,11 @@ settings_slab_sizes(const struct settings *s, uint32_t ret[SETTINGS_SLAB_SIZES_M
 
     *count = 0;
     while (text.len > 0) {
-        const char *sign = memchr(text.ptr, '-', text.len);
-        size_t len = sign == NULL ? text.len : (size_t)(sign - text.ptr);
+        struct slice word = slice_take(&text, '-');
         uint32_t last = *count > 0 ? ret[*count - 1] : 0, size = 0;
 
-        if (len > 0) {
-            err_t e = slab_size_parse(t, slice_of(text.ptr, len), last, &size, d);
+        if (word.len > 0) {
+            err_t e = slab_size_parse(t, word, last, &size, d);
             if (e != ERR_OK) {
                 return e;
             }
@@ -290,7 +289,6 @@ settings_slab_sizes(const struct settings *s, uint32_t ret[SETTINGS_SLAB_SIZES_M
             }
             ret[(*count)++] = size;
         }
-        text = slice_from(text, sign == NULL ? len : len + 1);
     }
     return ERR_OK;
 }

@@ -1,5 +1,6 @@
 #include "bench/workload/client_proto.h"
 #include "base/num.h"
+#include "encoding/tokenize.h"
 #include "proto/binary.h"
 #include "proto/login_request.h"
 #include "types/limits.h"
@@ -295,37 +296,24 @@ client_proto_write_incr(enum client_proto d, struct buf *out, struct slice key)
 
 /* -- replies ----------------------------------------------------------------------------------- */
 
-static struct slice
-word_take(struct slice *line)
-{
-    const char *p = line->ptr, *end = p + line->len, *blank;
-
-    while (p < end && *p == ' ') {
-        p++;
-    }
-    blank = memchr(p, ' ', (size_t)(end - p));
-    *line = blank ? slice_of(blank, (size_t)(end - blank)) : slice_of(end, 0);
-    return slice_of(p, (size_t)((blank ? blank : end) - p));
-}
-
 /* "VALUE key flags bytes" */
 static bool
 text_read_value(struct slice line, struct answer *ret)
 {
-    ret->key = word_take(&line);
+    ret->key = token_key(&line);
     ret->has_key = true;
-    return ret->key.len > 0 && num_parse_u32(word_take(&line), &ret->flags) &&
-           num_parse_u32(word_take(&line), &ret->value_len);
+    return ret->key.len > 0 && num_parse_u32(token_key(&line), &ret->flags) &&
+           num_parse_u32(token_key(&line), &ret->value_len);
 }
 
 /* "VA bytes fFLAGS kKEY" */
 static bool
 meta_read_value(struct slice line, struct answer *ret)
 {
-    bool ok = num_parse_u32(word_take(&line), &ret->value_len);
+    bool ok = num_parse_u32(token_key(&line), &ret->value_len);
 
     for (;;) {
-        struct slice word = word_take(&line);
+        struct slice word = token_key(&line);
 
         if (word.len == 0) {
             return ok;
@@ -427,7 +415,7 @@ line_read(enum client_proto d, enum load_op verb, bool many, struct slice in, st
         return result;
     }
     rest = line;
-    word = word_take(&rest);
+    word = token_key(&rest);
     if (slice_eq(word, d == CLIENT_PROTO_TEXT ? SLICE("VALUE") : SLICE("VA"))) {
         if (verb == VERB_INCR && d == CLIENT_PROTO_META) {
             ret->ends = true;

@@ -11,17 +11,6 @@ static_assert(DISTRIBUTION_STEPS == 1 << 12, "distribution_pick() takes twelve b
 
 /* -- text -------------------------------------------------------------------------------------- */
 
-/* Takes the text up to the next mark or the end, and skips the mark. */
-static struct slice
-field_take(struct slice *text, char mark)
-{
-    const char *at = memchr(text->ptr, mark, text->len);
-    struct slice field = slice_of(text->ptr, at ? (size_t)(at - text->ptr) : text->len);
-
-    *text = slice_from(*text, at ? field.len + 1 : field.len);
-    return field;
-}
-
 /* A plain decimal number of 0 < n <= max. */
 static bool
 real_parse(struct slice text, double max, double *ret)
@@ -48,7 +37,7 @@ range_parse(struct slice text, uint32_t *min, uint32_t *max)
 {
     bool two = memchr(text.ptr, '-', text.len) != NULL;
 
-    if (!num_parse_u32(field_take(&text, '-'), min)) {
+    if (!num_parse_u32(slice_take(&text, '-'), min)) {
         return false;
     }
     *max = *min;
@@ -61,8 +50,8 @@ curve_parse(struct slice text, bool has_sigma, struct distribution *ret)
 {
     uint32_t max = ret->max < DISTRIBUTION_CAP ? ret->max : DISTRIBUTION_CAP;
 
-    if (!real_parse(field_take(&text, ':'), ret->max, &ret->middle) || ret->middle < 1 ||
-        (has_sigma && !real_parse(field_take(&text, ':'), SIGMA_MAX, &ret->sigma))) {
+    if (!real_parse(slice_take(&text, ':'), ret->max, &ret->middle) || ret->middle < 1 ||
+        (has_sigma && !real_parse(slice_take(&text, ':'), SIGMA_MAX, &ret->sigma))) {
         return false;
     }
     if (text.len > 0 && (!num_parse_u32(text, &max) || max > ret->max)) {
@@ -80,11 +69,11 @@ weights_parse(struct slice text, struct distribution *ret)
     ret->min = UINT32_MAX;
     ret->max = 0;
     while (text.len > 0) {
-        struct slice entry = field_take(&text, ',');
+        struct slice entry = slice_take(&text, ',');
         struct distribution_part *p = &ret->part[ret->parts];
 
         if (ret->parts == DISTRIBUTION_PARTS ||
-            !range_parse(field_take(&entry, ':'), &p->min, &p->max) ||
+            !range_parse(slice_take(&entry, ':'), &p->min, &p->max) ||
             !real_parse(entry, WEIGHT_MAX, &p->weight) || p->min < min || p->max > max) {
             return false;
         }
@@ -100,7 +89,7 @@ static bool
 form_parse(struct slice text, struct distribution *ret)
 {
     struct slice rest = text;
-    struct slice word = field_take(&rest, ':');
+    struct slice word = slice_take(&rest, ':');
 
     if (slice_is(word, "lognormal")) {
         ret->form = DISTRIBUTION_LOGNORMAL;

@@ -80,9 +80,7 @@ field_len(struct slice line, char separator)
         at++;
     }
     if (at == line.len || line.ptr[at] != '"') {
-        const char *end = at < line.len ? memchr(line.ptr + at, separator, line.len - at) : NULL;
-
-        return end ? (size_t)(end - line.ptr) : line.len;
+        return at + slice_before(slice_from(line, at), separator).len;
     }
     for (; at < line.len && (quoted || line.ptr[at] != separator); at++) {
         quoted ^= line.ptr[at] == '"';

@@ -59,11 +59,9 @@ screen_show(struct screen *l, struct slice text)
     }
     fputs("\033[J\033[?7l", stdout); /* erase below; truncate long lines instead of wrapping */
     for (l->lines = 0; text.len > 0 && l->lines < room; l->lines++) {
-        const char *end = memchr(text.ptr, '\n', text.len);
-        size_t len = end ? (size_t)(end - text.ptr) : text.len;
+        struct slice line = slice_take(&text, '\n');
 
-        printf("%.*s\n", (int)len, text.ptr);
-        text = slice_from(text, len + (end != NULL));
+        printf("%.*s\n", (int)line.len, line.ptr);
     }
     fputs("\033[?7h", stdout);
     fflush(stdout);

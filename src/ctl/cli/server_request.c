@@ -40,17 +40,10 @@ server_request_line(struct text_client *l, struct slice *ret, struct err_detail 
 struct slice
 server_request_word(struct slice line, unsigned count)
 {
-    const char *blank;
-
     for (; count > 0; count--) {
-        blank = line.len > 0 ? memchr(line.ptr, ' ', line.len) : NULL;
-        if (!blank) {
-            return slice_of(line.ptr, 0);
-        }
-        line = slice_from(line, (size_t)(blank + 1 - line.ptr));
+        (void)slice_take(&line, ' ');
     }
-    blank = line.len > 0 ? memchr(line.ptr, ' ', line.len) : NULL;
-    return slice_of(line.ptr, blank ? (size_t)(blank - line.ptr) : line.len);
+    return slice_before(line, ' ');
 }
 
 err_t

@@ -72,11 +72,7 @@ stat_query_range(struct slice *rest, uint32_t *ret_first, uint32_t *ret_last, st
     struct slice name;
 
     while (stat_rows_next(rest, &name, ret_id)) {
-        const char *dash = name.len > 0 ? memchr(name.ptr, '-', name.len) : NULL;
-        size_t len = dash ? (size_t)(dash - name.ptr) : 0;
-
-        if (dash && num_parse_u32(slice_of(name.ptr, len), ret_first) &&
-            num_parse_u32(slice_from(name, len + 1), ret_last)) {
+        if (num_parse_u32(slice_take(&name, '-'), ret_first) && num_parse_u32(name, ret_last)) {
             return true;
         }
     }

@@ -16,9 +16,7 @@
 void
 text_table_add(struct text_table *t, struct slice cell)
 {
-    const char *nul = cell.len > 0 ? memchr(cell.ptr, '\0', cell.len) : NULL;
-
-    cell.len = nul ? (size_t)(nul - cell.ptr) : cell.len;
+    cell = slice_before(cell, '\0');
     t->failed = t->failed || !buf_reserve(&t->text, cell.len + 1) ||
                 !buf_add(&t->text, cell.ptr, cell.len) || !buf_add(&t->text, "", 1);
     t->cells++;

@@ -37,19 +37,6 @@ member_ask(const struct member_poll *p, struct text_client *l, struct member_rep
     return e || slice_is(line, "END") ? e : server_request_refuse(l, line, &r->why);
 }
 
-/* Takes the next line off *rest.  Returns false at the end. */
-static bool
-line_next(struct slice *rest, struct slice *ret)
-{
-    const char *end = memchr(rest->ptr, '\n', rest->len);
-
-    if (end) {
-        *ret = slice_of(rest->ptr, (size_t)(end - rest->ptr));
-        *rest = slice_from(*rest, ret->len + 1);
-    }
-    return end != NULL;
-}
-
 static void
 line_say(struct json *j, const struct member_reply *r, struct slice line)
 {
@@ -78,7 +65,9 @@ dump_show(const struct member_poll *p, struct output *json)
         const struct member_reply *r = &p->reply[i];
         struct slice rest = r->error ? SLICE("") : stat_query_of(&r->first);
 
-        for (struct slice line; line_next(&rest, &line); lines++) {
+        for (; rest.len > 0; lines++) {
+            struct slice line = slice_take(&rest, '\n');
+
             if (json) {
                 line_say(&json->json, r, line);
             } else {

@@ -17,15 +17,11 @@ cmd_watch_json(struct json *j, struct slice line)
 {
     json_open(j, NULL, '{');
     while (line.len > 0) {
-        struct slice word = server_request_word(line, 0);
-        const char *sign = word.len > 0 ? memchr(word.ptr, '=', word.len) : NULL;
+        struct slice word = slice_take(&line, ' '), value = word, name = slice_take(&value, '=');
 
-        if (sign && json_valid_text(word)) {
-            struct slice name = slice_of(word.ptr, (size_t)(sign - word.ptr));
-
-            stat_json_put_row(j, name, slice_from(word, name.len + 1));
+        if (name.len < word.len && json_valid_text(word)) {
+            stat_json_put_row(j, name, value);
         }
-        line = slice_from(line, word.len + (word.len < line.len));
     }
     json_close(j, '}');
 }

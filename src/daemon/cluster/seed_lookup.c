@@ -220,12 +220,8 @@ lines_add(struct seed_lookup_result *r, struct slice text, uint16_t port, struct
     err_t e = lines_begin(&text, d), last = e;
 
     while (!e && text.len > 0) {
-        struct slice line = lines_take(&text);
-        const char *comment = memchr(line.ptr, '#', line.len);
-        err_t bad;
+        err_t bad = entry_add(r, slice_before(lines_take(&text), '#'), port, d);
 
-        line.len = comment != NULL ? (size_t)(comment - line.ptr) : line.len;
-        bad = entry_add(r, line, port, d);
         last = bad ? bad : last;
     }
     return last;

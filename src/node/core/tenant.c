@@ -38,9 +38,7 @@ tenant_of_gateway(const struct node *n)
 static struct slice
 name_bare(struct slice name)
 {
-    const char *realm = memchr(name.ptr, '@', name.len);
-
-    name.len = realm ? (size_t)(realm - name.ptr) : name.len;
+    name = slice_before(name, '@');
     while (name.len > 0 && (uint8_t)name.ptr[0] <= ' ') {
         name = slice_from(name, 1);
     }

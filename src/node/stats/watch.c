@@ -458,9 +458,7 @@ watch_raw(const struct watch_from *f, int fd, struct slice line)
         line.len--;
     }
     if (f->all->hides_keys) { /* only the command remains */
-        const char *space = memchr(line.ptr, ' ', line.len);
-
-        line.len = space ? (size_t)(space - line.ptr) : line.len;
+        line = slice_before(line, ' ');
     }
     /* Clients must not inject escape sequences into the watcher's terminal. */
     for (; n < line.len && n < RAW_MAX; n++) {
