@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <strings.h>
 
 const char *
 admin_header_name(enum admin_header which)
@@ -52,22 +53,11 @@ admin_refuse(struct admin_response *r, unsigned status, const char *fmt, ...)
 
 /* -- access control ---------------------------------------------------------------------------- */
 
-static char
-lower(char c)
-{
-    return c >= 'A' && c <= 'Z' ? (char)(c + ('a' - 'A')) : c;
-}
-
 /* True if equal, ignoring ASCII case. */
 static bool
 is_word(struct slice text, const char *word)
 {
-    size_t i = 0;
-
-    while (i < text.len && lower(text.ptr[i]) == lower(word[i]) && word[i] != '\0') {
-        i++;
-    }
-    return i == text.len && word[i] == '\0';
+    return text.len == strlen(word) && (text.len == 0 || !strncasecmp(text.ptr, word, text.len));
 }
 
 /* True if Host is an IP address or one of this node's names. Prevents DNS rebinding. */

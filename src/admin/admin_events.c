@@ -114,8 +114,7 @@ field_find(struct slice line, const char *name)
 static bool
 key_fits(struct slice key, const struct admin_prefix *prefix)
 {
-    return prefix->wanted && key.len >= prefix->len &&
-           (prefix->len == 0 || memcmp(key.ptr, prefix->bytes, prefix->len) == 0);
+    return prefix->wanted && slice_starts(key, slice_of(prefix->bytes, prefix->len));
 }
 
 /* Writes "<seconds>.<microseconds>" as a number. The microseconds lack leading zeroes. */
@@ -138,8 +137,7 @@ put_time(struct json *j, struct slice ts)
 static bool
 put_event(const char *event, struct slice line, struct slice key, struct buf *out)
 {
-    static const char *const hidden[] = { "ts",  "gid",   "type",   "key",
-                                          "cfd", "clsid", "status", "cmd" };
+    static const char hidden[] = "ts gid type key cfd clsid status cmd";
     struct json j = { .out = out, .quotes_long_numbers = true };
     struct slice name, value;
     char room[512];
@@ -160,12 +158,7 @@ put_event(const char *event, struct slice line, struct slice key, struct buf *ou
         admin_json_text(&j, "command", field_find(line, "cmd"));
     }
     while (field_next(&line, &name, &value)) {
-        bool hides = !admin_row_name_ok(name);
-
-        for (size_t i = 0; i < sizeof hidden / sizeof hidden[0]; i++) {
-            hides = hides || slice_is(name, hidden[i]);
-        }
-        if (!hides) {
+        if (admin_row_name_ok(name) && !slice_is_listed(name, hidden, ' ')) {
             /* "127.0.0.1%3A11211" */
             bool fits = uri_decode(value, room, sizeof room, &len);
 

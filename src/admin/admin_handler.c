@@ -2,7 +2,6 @@
  * admin_handler.c - parses queries, sends commands to nodes and converts replies to JSON.
  */
 #include "admin/admin_handler.h"
-#include "encoding/tokenize.h"
 #include "encoding/uri.h"
 #include "types/reply.h"
 
@@ -101,19 +100,6 @@ admin_body_fits(struct call *c)
     return false;
 }
 
-static bool
-member_is_known(const struct admin_route *r, const char *name)
-{
-    struct slice rest = slice_of(r->body, strlen(r->body)), word;
-
-    while ((word = token_next(&rest)).len > 0) {
-        if (slice_is(word, name)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 json_t *
 admin_body_object(struct call *c)
 {
@@ -130,7 +116,7 @@ admin_body_object(struct call *c)
         return NULL;
     }
     json_object_foreach(body, name, member) {
-        if (!member_is_known(c->route, name)) {
+        if (!slice_is_listed(slice_of(name, strlen(name)), c->route->body, ' ')) {
             admin_refuse(c->response, 400, "unknown member \"%.64s\"", name);
             json_decref(body);
             return NULL;

@@ -23,11 +23,7 @@ struct row {
 static int
 row_compare(const void *a, const void *b)
 {
-    const struct row *x = a, *y = b;
-    size_t len = x->name.len < y->name.len ? x->name.len : y->name.len;
-    int order = len > 0 ? memcmp(x->name.ptr, y->name.ptr, len) : 0;
-
-    return order != 0 ? order : (x->name.len > y->name.len) - (x->name.len < y->name.len);
+    return slice_compare(((const struct row *)a)->name, ((const struct row *)b)->name);
 }
 
 /* Writes the member "stats". Sorts names that nest, and skips those that are invalid in JSON. */

@@ -1,11 +1,5 @@
 #include "base/lines.h"
 
-static bool
-text_starts(struct slice text, struct slice start)
-{
-    return text.len >= start.len && slice_eq(slice_of(text.ptr, start.len), start);
-}
-
 err_t
 lines_begin(struct slice *text, struct err_detail *d)
 {
@@ -13,10 +7,11 @@ lines_begin(struct slice *text, struct err_detail *d)
     bool is_wide = text->len >= 4 && ((text->ptr[0] == '\0' && text->ptr[2] == '\0') ||
                                       (text->ptr[1] == '\0' && text->ptr[3] == '\0'));
 
-    if (is_wide || text_starts(*text, SLICE("\xff\xfe")) || text_starts(*text, SLICE("\xfe\xff"))) {
+    if (is_wide || slice_starts(*text, SLICE("\xff\xfe")) ||
+        slice_starts(*text, SLICE("\xfe\xff"))) {
         return err_set(d, ERR_INVALID, "the file is in UTF-16; save it as UTF-8");
     }
-    if (text_starts(*text, mark)) {
+    if (slice_starts(*text, mark)) {
         *text = slice_from(*text, mark.len);
     }
     return ERR_OK;
@@ -35,7 +30,7 @@ lines_take(struct slice *text)
         return line;
     }
     *text = slice_from(*text, line.len);
-    *text = slice_from(*text, text_starts(*text, SLICE("\r\n")) ? 2 : 1);
+    *text = slice_from(*text, slice_starts(*text, SLICE("\r\n")) ? 2 : 1);
     return line;
 }
 
@@ -54,7 +49,7 @@ lines_blank_len(struct slice text)
         (text.ptr[0] == ' ' || text.ptr[0] == '\t' || text.ptr[0] == '\r' || text.ptr[0] == '\n')) {
         return 1;
     }
-    return text_starts(text, SLICE("\xc2\xa0")) ? 2 : 0;
+    return slice_starts(text, SLICE("\xc2\xa0")) ? 2 : 0;
 }
 
 struct slice

@@ -60,3 +60,38 @@ slice_before(struct slice text, char separator)
 {
     return slice_take(&text, separator);
 }
+
+static inline bool
+slice_starts(struct slice text, struct slice start)
+{
+    return text.len >= start.len && slice_eq(slice_of(text.ptr, start.len), start);
+}
+
+/* Returns the position of the word among the entries of a list, from 0; -1 if it is none. */
+static inline int
+slice_position(struct slice word, const char *list, char separator)
+{
+    struct slice rest = slice_of(list, strlen(list));
+
+    for (int i = 0; rest.len > 0; i++) {
+        if (slice_eq(slice_take(&rest, separator), word)) {
+            return i;
+        }
+    }
+    return -1;
+}
+
+static inline bool
+slice_is_listed(struct slice word, const char *list, char separator)
+{
+    return slice_position(word, list, separator) >= 0;
+}
+
+/* Orders like strcmp(). */
+static inline int
+slice_compare(struct slice a, struct slice b)
+{
+    int order = a.len > 0 && b.len > 0 ? memcmp(a.ptr, b.ptr, a.len < b.len ? a.len : b.len) : 0;
+
+    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
+}

@@ -167,15 +167,12 @@ mover_take(struct mover *m, const char *name)
 static void
 mover_see(void *arg, const char *name, uint64_t bytes)
 {
-    static const char *const stay[] = { "owner", "current", "behind" };
     struct mover *m = arg;
     bool goes = strchr(name, '/') == NULL && name[0] != '.' &&
                 (m->all || strcmp(name, "facts") == 0);
 
     (void)bytes;
-    for (size_t i = 0; i < sizeof stay / sizeof *stay; i++) {
-        goes = goes && strcmp(name, stay[i]) != 0;
-    }
+    goes = goes && !slice_is_listed(slice_of(name, strlen(name)), "owner current behind", ' ');
     if (goes && m->error == 0) {
         mover_take(m, name);
     }

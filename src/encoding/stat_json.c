@@ -12,19 +12,11 @@
 static bool
 row_is_name(struct slice name)
 {
-    static const char *const names[] = { "self", "name", "node", "ring_digest", "digest",
-                                         "zone", "hash", "client", "data_dir", "key",
-                                         "critical_zone", "via",
-                                         "clock_peer", "sync_peer", "magpie_version",
-                                         "worst_node", "node_name", "prefix", "primary",
-                                         "settings_digest" };
+    static const char names[] = "self name node ring_digest digest zone hash client data_dir key "
+                                "critical_zone via clock_peer sync_peer magpie_version worst_node "
+                                "node_name prefix primary settings_digest";
 
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (slice_is(name, names[i])) {
-            return true;
-        }
-    }
-    return false;
+    return slice_is_listed(name, names, ' ');
 }
 
 void
@@ -56,8 +48,7 @@ group_put(struct json *j, struct slice *rest, struct slice head, unsigned depth)
 {
     struct slice next = *rest, name, value;
 
-    while (stat_rows_next(&next, &name, &value) && name.len >= head.len &&
-           slice_eq(slice_of(name.ptr, head.len), head)) {
+    while (stat_rows_next(&next, &name, &value) && slice_starts(name, head)) {
         struct slice tail = slice_from(name, head.len);
         struct slice part = slice_before(tail, ':');
 

@@ -70,12 +70,6 @@ struct place {
     char option[OPTION_MAX]; /* "prefix=" and the whole prefix, as in pools_file */
 };
 
-static bool
-starts_with(struct slice text, struct slice start)
-{
-    return text.len >= start.len && slice_eq(slice_of(text.ptr, start.len), start);
-}
-
 static const struct pool_sum_row *
 pool_find(const struct pool_sum *pools, const char *name)
 {
@@ -108,7 +102,7 @@ place_of(const struct prefix_tree_node *n, const struct pool_sum *pools)
         for (struct slice rest = options_of(&pools->row[i]); rest.len > 0;) {
             struct slice word = token_next(&rest);
 
-            if (word.len > p.matched && starts_with(slice_of(p.option, len), word)) {
+            if (word.len > p.matched && slice_starts(slice_of(p.option, len), word)) {
                 p.pool = &pools->row[i];
                 p.matched = word.len;
             }
@@ -164,8 +158,8 @@ change_propose(struct buf *out, const struct prefix_tree_node *n, const struct p
     while (ok && rest.len > 0) {
         struct slice word = token_next(&rest);
 
-        ok = word.len <= 1 || starts_with(word, SLICE("prefix=")) ||
-             starts_with(word, SLICE("reserve=")) || starts_with(word, SLICE("max=")) ||
+        ok = word.len <= 1 || slice_starts(word, SLICE("prefix=")) ||
+             slice_starts(word, SLICE("reserve=")) || slice_starts(word, SLICE("max=")) ||
              buf_printf(out, " %.*s", FINDING_LIST_ARG(word));
     }
     return ok;

@@ -1,4 +1,5 @@
 #include "net/listen_addr.h"
+#include "base/slice.h"
 
 #include <assert.h>
 #include <netinet/in.h>
@@ -8,56 +9,38 @@
 
 #define GAP " ,;" /* between entries; an empty template variable leaves an empty entry */
 
-struct text {
-    const char *ptr;
-    size_t      len;
-};
-
-static bool
-text_is(struct text t, const char *word)
-{
-    return t.len == strlen(word) && memcmp(t.ptr, word, t.len) == 0;
-}
-
 /* Cuts "word" from the front of t, if it is there. */
 static bool
-text_cut(struct text *t, const char *word)
+text_cut(struct slice *t, const char *word)
 {
     size_t len = strlen(word);
 
-    if (t->len < len || memcmp(t->ptr, word, len) != 0) {
+    if (!slice_starts(*t, slice_of(word, len))) {
         return false;
     }
-    t->ptr += len;
-    t->len -= len;
+    *t = slice_from(*t, len);
     return true;
 }
 
 /* Cuts "inside]:" from the front of t, with closer in the place of "]". */
 static bool
-text_cut_bracket(struct text *t, char closer, struct text *ret_inside)
+text_cut_bracket(struct slice *t, char closer, struct slice *ret_inside)
 {
-    const char *end = memchr(t->ptr, closer, t->len);
-    size_t len;
+    struct slice rest = *t, inside = slice_take(&rest, closer);
 
-    if (end == NULL) {
+    if (!text_cut(&rest, ":")) {
         return false;
     }
-    len = (size_t)(end - t->ptr);
-    if (len + 1 >= t->len || end[1] != ':') {
-        return false;
-    }
-    *ret_inside = (struct text){ t->ptr, len };
-    t->ptr += len + 2;
-    t->len -= len + 2;
+    *ret_inside = inside;
+    *t = rest;
     return true;
 }
 
 /* Cuts "tag[name]:" or its form for shells, "tag_name_:", from the front of t. */
 static bool
-text_cut_tag(struct text *t, struct text *ret_name)
+text_cut_tag(struct slice *t, struct slice *ret_name)
 {
-    struct text rest = *t;
+    struct slice rest = *t;
     char closer = text_cut(&rest, "tag[") ? ']' : text_cut(&rest, "tag_") ? '_' : '\0';
 
     if (closer == '\0' || !text_cut_bracket(&rest, closer, ret_name)) {
@@ -68,13 +51,13 @@ text_cut_tag(struct text *t, struct text *ret_name)
 }
 
 static err_t
-proto_parse(struct text name, enum listen_addr_proto *ret, struct err_detail *d)
+proto_parse(struct slice name, enum listen_addr_proto *ret, struct err_detail *d)
 {
-    if (text_is(name, "ascii")) {
+    if (slice_is(name, "ascii")) {
         *ret = LISTEN_ADDR_PROTO_TEXT;
-    } else if (text_is(name, "binary")) {
+    } else if (slice_is(name, "binary")) {
         *ret = LISTEN_ADDR_PROTO_BINARY;
-    } else if (text_is(name, "negotiating")) {
+    } else if (slice_is(name, "negotiating")) {
         *ret = LISTEN_ADDR_PROTO_AUTO;
     } else {
         return err_set(d, ERR_INVALID, "Invalid protocol spec: \"%.*s\"", (int)name.len,
@@ -85,10 +68,10 @@ proto_parse(struct text name, enum listen_addr_proto *ret, struct err_detail *d)
 
 /* Cuts all prefixes from the front of t. */
 static err_t
-prefixes_parse(struct text *t, struct listen_addr_spec *ret, struct err_detail *d)
+prefixes_parse(struct slice *t, struct listen_addr_spec *ret, struct err_detail *d)
 {
     for (;;) {
-        struct text inside;
+        struct slice inside;
 
         if (text_cut(t, "notls:")) {
             ret->tls = LISTEN_ADDR_TLS_OFF;
@@ -123,7 +106,7 @@ prefixes_parse(struct text *t, struct listen_addr_spec *ret, struct err_detail *
 }
 
 static err_t
-port_parse(struct text t, int *ret, struct err_detail *d)
+port_parse(struct slice t, int *ret, struct err_detail *d)
 {
     int port = 0;
 
@@ -143,10 +126,10 @@ port_parse(struct text t, int *ret, struct err_detail *d)
 
 /* Splits the text after the prefixes into host and port. */
 static err_t
-place_parse(struct text t, struct listen_addr_spec *ret, struct err_detail *d)
+place_parse(struct slice t, struct listen_addr_spec *ret, struct err_detail *d)
 {
-    struct text host = t;
-    struct text port = { NULL, 0 };
+    struct slice host = t;
+    struct slice port = { NULL, 0 };
     const char *colon = memchr(t.ptr, ':', t.len);
 
     if (t.len > 0 && t.ptr[0] == '[') {
@@ -155,7 +138,7 @@ place_parse(struct text t, struct listen_addr_spec *ret, struct err_detail *d)
         if (end == NULL || (end + 1 != t.ptr + t.len && end[1] != ':')) {
             return err_set(d, ERR_INVALID, "Invalid IPV6 address: \"%.*s\"", (int)t.len, t.ptr);
         }
-        host = (struct text){ t.ptr + 1, (size_t)(end - t.ptr) - 1 };
+        host = slice_of(t.ptr + 1, (size_t)(end - t.ptr) - 1);
         colon = end + 1 != t.ptr + t.len ? end + 1 : NULL;
     } else if (colon != NULL) {
         size_t left = t.len - (size_t)(colon - t.ptr) - 1;
@@ -169,7 +152,7 @@ place_parse(struct text t, struct listen_addr_spec *ret, struct err_detail *d)
     if (colon != NULL) {
         err_t e;
 
-        port = (struct text){ colon + 1, (size_t)(t.ptr + t.len - colon) - 1 };
+        port = slice_of(colon + 1, (size_t)(t.ptr + t.len - colon) - 1);
         e = port_parse(port, &ret->port, d);
         if (e) {
             return e;
@@ -178,7 +161,7 @@ place_parse(struct text t, struct listen_addr_spec *ret, struct err_detail *d)
     if (host.len == 0) {
         return err_set(d, ERR_INVALID, "an address is missing; a listener takes * for all of them");
     }
-    if (text_is(host, "*")) {
+    if (slice_is(host, "*")) {
         host.len = 0;
     }
     if (host.len > LISTEN_ADDR_HOST_MAX) {
@@ -197,7 +180,7 @@ listen_addr_parse(const char *list, struct listen_addr_spec *ret, const char **r
 {
     struct listen_addr_spec spec = { .port = LISTEN_ADDR_PORT_NONE };
     const char *entry = list[0] == '\0' ? "*" : list + strspn(list, GAP);
-    struct text t = { entry, strcspn(entry, ",;") };
+    struct slice t = { entry, strcspn(entry, ",;") };
     const char *after = entry + t.len + strspn(entry + t.len, GAP);
     err_t e;
 

@@ -168,9 +168,8 @@ static int
 order_lines(const void *a, const void *b)
 {
     const struct slice *x = a, *y = b;
-    int order = memcmp(x->ptr + 1, y->ptr + 1, (x->len < y->len ? x->len : y->len) - 1);
+    int order = slice_compare(slice_from(*x, 1), slice_from(*y, 1));
 
-    order = order != 0 ? order : (x->len > y->len) - (x->len < y->len);
     return order != 0 ? order : y->ptr[0] - x->ptr[0];
 }
 

@@ -445,10 +445,7 @@ rules_add(struct parser *p, const char *rules)
 static int
 order_by_bytes(const void *a, const void *b)
 {
-    const struct slice *x = a, *y = b;
-    int order = memcmp(x->ptr, y->ptr, x->len < y->len ? x->len : y->len);
-
-    return order != 0 ? order : (x->len > y->len) - (x->len < y->len);
+    return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
 }
 
 static void *

@@ -166,15 +166,10 @@ settings_id(const struct setting *row)
 static err_t
 bool_parse(const char *text, struct value *ret)
 {
-    static const char *const no_yes[] = { "no", "yes", "off", "on", "false", "true", "0", "1" };
+    int at = slice_position(slice_of(text, strlen(text)), "no yes off on false true 0 1", ' ');
 
-    for (size_t i = 0; i < sizeof no_yes / sizeof *no_yes; i++) {
-        if (strcmp(text, no_yes[i]) == 0) {
-            ret->number = (int64_t)(i & 1);
-            return ERR_OK;
-        }
-    }
-    return ERR_INVALID;
+    ret->number = at & 1;
+    return at >= 0 ? ERR_OK : ERR_INVALID;
 }
 
 struct suffix {
@@ -289,19 +284,8 @@ octal_parse(const char *text, struct value *ret)
 static err_t
 choice_parse(const struct setting *row, const char *text, struct value *ret)
 {
-    const char *at = row->min;
-
-    for (int64_t i = 0; at != NULL; i++) {
-        const char *bar = strchr(at, '|');
-        size_t      len = bar == NULL ? strlen(at) : (size_t)(bar - at);
-
-        if (slice_is(slice_of(at, len), text)) {
-            ret->number = i;
-            return ERR_OK;
-        }
-        at = bar == NULL ? NULL : bar + 1;
-    }
-    return ERR_INVALID;
+    ret->number = slice_position(slice_of(text, strlen(text)), row->min, '|');
+    return ret->number >= 0 ? ERR_OK : ERR_INVALID;
 }
 
 /* For a TEXT the number is its length: min and max bound that. */

@@ -72,16 +72,7 @@ size_parse(struct slice text, uint64_t unit, uint64_t *ret)
 static bool
 bucket_is_known(struct slice name)
 {
-    static const char *const buckets[] = {
-        "default", "compact", "chunked", "lowttl", "coldcompact", "old",
-    };
-
-    for (size_t i = 0; i < sizeof buckets / sizeof *buckets; i++) {
-        if (slice_is(name, buckets[i])) {
-            return true;
-        }
-    }
-    return false;
+    return slice_is_listed(name, "default compact chunked lowttl coldcompact old", ' ');
 }
 
 static err_t

@@ -62,15 +62,7 @@ name_fold(struct slice name, char out[NAME_BYTES])
 static bool
 list_has(const char *list, const char *name)
 {
-    while (list != NULL && *list != '\0') {
-        size_t len = strcspn(list, " ");
-
-        if (slice_is(slice_of(list, len), name)) {
-            return true;
-        }
-        list += len + (list[len] == ' ');
-    }
-    return false;
+    return list != NULL && slice_is_listed(slice_of(name, strlen(name)), list, ' ');
 }
 
 /* Looks a folded name up among ours, the foreign ones and memcached's options. */

@@ -60,19 +60,6 @@ option_set(struct settings *s, const struct setting *row, const char *text, enum
 
 /* -- short options ----------------------------------------------------------------------------- */
 
-/* True if entry is one of the comma-separated entries of list. */
-static bool
-list_has(const char *list, const char *entry)
-{
-    for (size_t len; *list != '\0'; list += len + (list[len] == ',')) {
-        len = strcspn(list, ",");
-        if (slice_is(slice_of(list, len), entry)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Appends to the list from earlier short options; replaces one from a file or the environment.
  * As in memcached, a repeated entry counts once. */
 static err_t
@@ -85,7 +72,7 @@ list_extend(struct settings *s, const struct setting *row, const char *text, str
         settings_print(s, row, old, sizeof old) == 0) {
         return settings_set_row(s, row, text, row->unit, d);
     }
-    if (*text == '\0' || list_has(old, text)) {
+    if (*text == '\0' || slice_is_listed(slice_of(text, strlen(text)), old, ',')) {
         return ERR_OK;
     }
     n = snprintf(joined, sizeof joined, "%s,%s", old, text);

@@ -6,12 +6,6 @@
 #define TIMEOUT USEC_PER_SEC
 #define ITEMS   "STAT curr_items "
 
-static bool
-begins(struct slice line, struct slice with)
-{
-    return line.len >= with.len && slice_eq(slice_of(line.ptr, with.len), with);
-}
-
 bool
 item_count_items(const struct connector_options *way, const char *place, uint64_t *ret)
 {
@@ -23,8 +17,8 @@ item_count_items(const struct connector_options *way, const char *place, uint64_
     if (!connector_open(way, login_request_text, &w, NULL) &&
         !text_client_open(&a, &w, place, TIMEOUT, NULL) &&
         !text_client_send(&a, SLICE("stats\r\n"), NULL)) {
-        while (!found && !text_client_line(&a, &line, NULL) && begins(line, SLICE("STAT "))) {
-            found = begins(line, SLICE(ITEMS)) &&
+        while (!found && !text_client_line(&a, &line, NULL) && slice_starts(line, SLICE("STAT "))) {
+            found = slice_starts(line, SLICE(ITEMS)) &&
                     num_parse_u64(slice_from(line, sizeof ITEMS - 1), ret);
         }
     }

@@ -236,15 +236,10 @@ static err_t
 output_parse(const struct row *o, const char *text, enum load_options_output *ret,
              struct err_detail *d)
 {
-    static const char *const formats[] = { "text", "json", "csv" };
+    int at = slice_position(slice_of(text, strlen(text)), "text json csv", ' ');
 
-    for (unsigned i = 0; i < sizeof formats / sizeof *formats; i++) {
-        if (strcmp(text, formats[i]) == 0) {
-            *ret = (enum load_options_output)i;
-            return ERR_OK;
-        }
-    }
-    return option_bad(o, text, "expected text, json or csv", d);
+    *ret = at >= 0 ? (enum load_options_output)at : *ret;
+    return at >= 0 ? ERR_OK : option_bad(o, text, "expected text, json or csv", d);
 }
 
 /* text is NULL if the option has no argument. */

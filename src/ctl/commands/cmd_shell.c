@@ -89,7 +89,7 @@ match_add(struct match *m, struct slice word)
 {
     size_t same = 0;
 
-    if (word.len < m->begin.len || !slice_eq(slice_of(word.ptr, m->begin.len), m->begin)) {
+    if (!slice_starts(word, m->begin)) {
         return;
     }
     while (m->count > 0 && same < m->common && same < word.len &&
