@@ -4,6 +4,7 @@
 #include "config.h"
 
 #include "admin/admin_handler.h"
+#include "encoding/uri.h"
 
 #include <assert.h>
 #include <jansson.h>
@@ -334,9 +335,7 @@ tell_member(struct call *c, const char *word, const char *member)
 
     if (good) {
         value = slice_of(json_string_value(found), json_string_length(found));
-        for (size_t i = 0; i < value.len; i++) {
-            good = good && (unsigned char)value.ptr[i] > ' ' && value.ptr[i] != 0x7f;
-        }
+        good = uri_is_word(value);
     }
     if (good) {
         tell_node(c, word, value);

@@ -13,18 +13,6 @@
 
 /* -- the key ----------------------------------------------------------------------------------- */
 
-/* True if the key needs no base64 in a text command. */
-static bool
-key_is_plain(struct slice key)
-{
-    for (size_t i = 0; i < key.len; i++) {
-        if ((unsigned char)key.ptr[i] <= ' ' || key.ptr[i] == 0x7f) {
-            return false;
-        }
-    }
-    return true;
-}
-
 bool
 admin_key_take(struct call *c, struct slice bytes, struct key *k)
 {
@@ -35,7 +23,7 @@ admin_key_take(struct call *c, struct slice bytes, struct key *k)
         return false;
     }
     k->bytes = k->word = bytes;
-    k->coded = !key_is_plain(bytes);
+    k->coded = !uri_is_word(bytes);
     if (k->coded) {
         if (!base64_encode(bytes, k->word_room, sizeof k->word_room, &len)) {
             admin_refuse(c->response, 400,

@@ -1,6 +1,7 @@
 #include "encoding/pool_sum.h"
 #include "base/num.h"
 #include "encoding/member_list.h"
+#include "encoding/sanitize.h"
 #include "encoding/stat_rows.h"
 
 #include <stdlib.h>
@@ -10,17 +11,6 @@ static const char *const figure_names[POOL_FIGURES] = {
     "hits",  "misses", "near_reads",  "evictions",     "refusals",
 };
 
-static void
-text_copy(struct slice text, char *out, size_t size)
-{
-    size_t len = text.len < size ? text.len : size - 1;
-
-    for (size_t i = 0; i < len; i++) {
-        out[i] = (char)(text.ptr[i] < ' ' || text.ptr[i] > '~' ? '?' : text.ptr[i]);
-    }
-    out[len] = '\0';
-}
-
 /* Returns the row of a pool, which may be new; NULL if there is no room. */
 static struct pool_sum_row *
 row_get(struct pool_sum *r, const struct listed_member *pool)
@@ -29,7 +19,7 @@ row_get(struct pool_sum *r, const struct listed_member *pool)
     struct pool_sum_row row = { .name = "" };
     unsigned at = 0;
 
-    text_copy(pool->id, row.name, sizeof row.name);
+    sanitize_ascii(pool->id, row.name, sizeof row.name);
     while (at < r->rows && strcmp(r->row[at].name, row.name) < 0) {
         at++;
     }
@@ -44,7 +34,7 @@ row_get(struct pool_sum *r, const struct listed_member *pool)
     }
     r->row = more;
     memmove(more + at + 1, more + at, (r->rows++ - at) * sizeof row);
-    text_copy(slice_is(options, "-") ? SLICE("") : options, row.options, sizeof row.options);
+    sanitize_ascii(slice_is(options, "-") ? SLICE("") : options, row.options, sizeof row.options);
     more[at] = row;
     return &more[at];
 }

@@ -26,3 +26,15 @@ sanitize_text(char *text, size_t len)
         }
     }
 }
+
+const char *
+sanitize_ascii(struct slice text, char *out, size_t size)
+{
+    size_t len = text.len < size ? text.len : size - 1;
+
+    for (size_t i = 0; i < len; i++) {
+        out[i] = (char)(text.ptr[i] < ' ' || text.ptr[i] > '~' ? '?' : text.ptr[i]);
+    }
+    out[len] = '\0';
+    return out;
+}

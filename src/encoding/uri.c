@@ -27,8 +27,8 @@ uri_encode(struct slice in, char *out)
     return len;
 }
 
-static int
-hex_value(char c)
+int
+uri_hex_value(char c)
 {
     if (c >= '0' && c <= '9') {
         return c - '0';
@@ -52,8 +52,8 @@ decode(struct slice in, char plus, char *out, size_t size, size_t *ret_len)
             return false;
         }
         if (byte == '%') {
-            int high = in.len - i > 2 ? hex_value(in.ptr[i + 1]) : -1;
-            int low = in.len - i > 2 ? hex_value(in.ptr[i + 2]) : -1;
+            int high = in.len - i > 2 ? uri_hex_value(in.ptr[i + 1]) : -1;
+            int low = in.len - i > 2 ? uri_hex_value(in.ptr[i + 2]) : -1;
 
             if (high < 0 || low < 0) {
                 return false;

@@ -19,3 +19,5 @@ bool uri_decode(struct slice in, char *out, size_t size, size_t *ret_len);
 bool uri_decode_query(struct slice in, char *out, size_t size, size_t *ret_len);
 /* True if key has no space or control character, so that a line of text can hold it unencoded. */
 bool uri_is_word(struct slice key);
+/* Returns the value of a hexadecimal digit in either case, or -1. */
+int uri_hex_value(char c);

@@ -2,6 +2,7 @@
 #include "base/num.h"
 #include "encoding/base64.h"
 #include "encoding/tokenize.h"
+#include "encoding/uri.h"
 #include "proto/emit.h"
 #include "types/record.h"
 #include <assert.h>
@@ -281,12 +282,7 @@ meta_parse(struct slice rest, struct command *ret)
 bool
 meta_key_plain(struct slice key)
 {
-    for (size_t i = 0; i < key.len; i++) {
-        if ((unsigned char)key.ptr[i] <= ' ' || key.ptr[i] == 0x7f) {
-            return false;
-        }
-    }
-    return true;
+    return uri_is_word(key);
 }
 
 /*

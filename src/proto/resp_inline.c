@@ -1,18 +1,10 @@
 #include "proto/resp_inline.h"
+#include "encoding/uri.h"
 
 static bool
 is_space(char ch)
 {
     return ch == ' ' || (ch >= '\t' && ch <= '\r');
-}
-
-static int
-hex_digit(char ch)
-{
-    return ch >= '0' && ch <= '9'   ? ch - '0'
-           : ch >= 'a' && ch <= 'f' ? ch - 'a' + 10
-           : ch >= 'A' && ch <= 'F' ? ch - 'A' + 10
-                                    : -1;
 }
 
 /* Returns NUL past the end.  An embedded NUL also ends the line. */
@@ -29,7 +21,7 @@ escape_take(struct slice line, size_t *i)
     static const char letter[] = "nrtba", meant[] = "\n\r\t\b\a";
     char ch = char_at(line, *i);
     const char *found = strchr(letter, ch);
-    int high = hex_digit(char_at(line, *i + 1)), low = hex_digit(char_at(line, *i + 2));
+    int high = uri_hex_value(char_at(line, *i + 1)), low = uri_hex_value(char_at(line, *i + 2));
 
     if (ch == 'x' && high >= 0 && low >= 0) {
         *i += 3;

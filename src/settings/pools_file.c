@@ -4,6 +4,7 @@
 #include "base/lines.h"
 #include "base/nearest.h"
 #include "base/num.h"
+#include "encoding/sanitize.h"
 #include "encoding/uri.h"
 #include "settings/pools_print.h"
 #include "settings/write_level.h"
@@ -54,13 +55,7 @@ static PRINTF(2, 3) void error_add(struct parser *p, const char *format, ...)
 static const char *
 word_show(struct slice word, char out[SHOWN_MAX])
 {
-    size_t len = word.len < SHOWN_MAX ? word.len : SHOWN_MAX - 1;
-
-    for (size_t i = 0; i < len; i++) {
-        out[i] = (char)(word.ptr[i] < ' ' || word.ptr[i] > '~' ? '?' : word.ptr[i]);
-    }
-    out[len] = '\0';
-    return out;
+    return sanitize_ascii(word, out, SHOWN_MAX);
 }
 
 /* Consumes the next word of a line. It is empty at the end, and at a comment. */

@@ -3,6 +3,7 @@
 #include "ctl/cli/output.h"
 #include "ctl/cli/stat_query.h"
 #include "encoding/sanitize.h"
+#include "encoding/uri.h"
 #include "types/limits.h"
 #include <errno.h>
 #include <stdarg.h>
@@ -93,11 +94,8 @@ server_request_confirm(const struct subcommand_call *c)
 err_t
 server_request_check(const char *word, const char *what, struct err_detail *d)
 {
-    for (const char *p = word; *p != '\0'; p++) {
-        if ((unsigned char)*p <= ' ' || *p == 0x7f) {
-            return err_set(d, ERR_INVALID,
-                           "%s must not contain blanks or control characters", what);
-        }
+    if (!uri_is_word(slice_of(word, strlen(word)))) {
+        return err_set(d, ERR_INVALID, "%s must not contain blanks or control characters", what);
     }
     return *word != '\0' ? ERR_OK : err_set(d, ERR_INVALID, "%s must not be empty", what);
 }
