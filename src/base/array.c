@@ -3,19 +3,31 @@
 #include <stdlib.h>
 #include <string.h>
 
+bool
+array_reserve(void *items, size_t *cap, size_t count, size_t size)
+{
+    size_t more = *cap != 0 ? 2 * *cap : 8;
+    void *all;
+
+    if (count < *cap) {
+        return true;
+    }
+    memcpy(&all, items, sizeof all); /* the pointer may have any type */
+    all = realloc(all, more * size);
+    if (all == NULL) {
+        return false;
+    }
+    memcpy(items, &all, sizeof all);
+    *cap = more;
+    return true;
+}
+
 /* Opens a gap at that index. Returns it, or NULL if out of memory. */
 static char *
 gap_open(struct array *a, size_t at, size_t size)
 {
-    if (a->count == a->cap) {
-        size_t cap = a->cap != 0 ? 2 * a->cap : 8;
-        void *items = realloc(a->items, cap * size);
-
-        if (items == NULL) {
-            return NULL;
-        }
-        a->items = items;
-        a->cap = cap;
+    if (!array_reserve(&a->items, &a->cap, a->count, size)) {
+        return NULL;
     }
     char *gap = (char *)a->items + at * size;
 

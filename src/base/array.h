@@ -5,6 +5,7 @@
  * Tested in t/unit/base/array.c.
  */
 #pragma once
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -13,6 +14,10 @@ struct array {
     void *items;
     size_t count, cap;
 };
+
+/* Makes room for one more item in a plain array of count items. items is the address of its
+ * pointer. Returns false if out of memory; the array is unchanged then. */
+bool array_reserve(void *items, size_t *cap, size_t count, size_t size);
 
 /* Appends a copy of the item. Returns it, or NULL if out of memory. */
 void *array_append(struct array *a, const void *item, size_t size);

@@ -1,6 +1,7 @@
 /*
  * swim_output.c - builds the output of a SWIM step: datagrams and member changes.
  */
+#include "base/array.h"
 #include "cluster/swim_impl.h"
 
 #include <stdlib.h>
@@ -10,21 +11,10 @@
 bool
 swim_room(struct swim *s, void *array, size_t *capacity, size_t count, size_t size)
 {
-    size_t more = *capacity == 0 ? 4 : *capacity * 2;
-    void  *old, *grown;
+    bool has_room = array_reserve(array, capacity, count, size);
 
-    if (count < *capacity) {
-        return true;
-    }
-    memcpy(&old, array, sizeof old); /* array is the address of a pointer of some type */
-    grown = realloc(old, more * size);
-    if (grown == NULL) {
-        s->starved = true;
-        return false;
-    }
-    memcpy(array, &grown, sizeof grown);
-    *capacity = more;
-    return true;
+    s->starved |= !has_room;
+    return has_room;
 }
 
 struct draft *

@@ -1,4 +1,5 @@
 #include "disk/damage.h"
+#include "base/array.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -15,22 +16,15 @@ damage_found(const struct block_reader *w)
 bool
 damage_add(struct damage_list *l, struct damage loss)
 {
-    struct damage *last = l->count > 0 ? &l->list[l->count - 1] : NULL, *more;
-    size_t cap;
+    struct damage *last = l->count > 0 ? &l->list[l->count - 1] : NULL;
 
     if (last && last->offset + last->bytes == loss.offset && last->error == loss.error &&
         !last->is_mended && !loss.is_mended) {
         last->bytes += loss.bytes;
         return true;
     }
-    if (l->count == l->cap) {
-        cap = l->cap ? 2 * l->cap : 16;
-        more = realloc(l->list, cap * sizeof *more);
-        if (!more) {
-            return false;
-        }
-        l->list = more;
-        l->cap = cap;
+    if (!array_reserve(&l->list, &l->cap, l->count, sizeof loss)) {
+        return false;
     }
     l->list[l->count++] = loss;
     return true;

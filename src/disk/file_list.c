@@ -1,4 +1,5 @@
 #include "disk/file_list.h"
+#include "base/array.h"
 #include "disk/block_reader.h"
 #include "disk/datadir.h"
 
@@ -15,7 +16,7 @@ static void
 listing_add(void *arg, const char *name, uint64_t bytes)
 {
     struct listing *l = arg;
-    struct file_list_file file = { .head = { .kind = FILE_LOG }, .bytes = bytes }, *more;
+    struct file_list_file file = { .head = { .kind = FILE_LOG }, .bytes = bytes };
 
     file.head.number = datadir_number(FILE_LOG, name);
     if (file.head.number == 0) {
@@ -25,14 +26,9 @@ listing_add(void *arg, const char *name, uint64_t bytes)
     if (file.head.number == 0 || l->is_short) {
         return;
     }
-    if (l->files.count == l->cap) {
-        l->cap = l->cap ? 2 * l->cap : 64;
-        more = realloc(l->files.list, l->cap * sizeof *more);
-        if (!more) {
-            l->is_short = true;
-            return;
-        }
-        l->files.list = more;
+    if (!array_reserve(&l->files.list, &l->cap, l->files.count, sizeof file)) {
+        l->is_short = true;
+        return;
     }
     l->files.list[l->files.count++] = file;
     l->files.segments += file.head.kind == FILE_LOG;

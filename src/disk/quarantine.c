@@ -1,5 +1,6 @@
 #define _DEFAULT_SOURCE /* timegm() */
 #include "disk/quarantine.h"
+#include "base/array.h"
 #include "disk/datadir.h"
 #include "disk/file_list.h"
 
@@ -75,16 +76,9 @@ listing_add(void *arg, const char *name, uint64_t bytes)
     while (i < a->count && strcmp(a->list[i].name, one.name) != 0) {
         i++;
     }
-    if (i == a->cap) {
-        size_t cap = a->cap > 0 ? 2 * a->cap : 8;
-        struct quarantine *more = realloc(a->list, cap * sizeof *more);
-
-        if (more == NULL) {
-            l->is_short = true;
-            return;
-        }
-        a->list = more;
-        a->cap = cap;
+    if (!array_reserve(&a->list, &a->cap, i, sizeof one)) {
+        l->is_short = true;
+        return;
     }
     if (i == a->count) {
         one.why = why_of(one.name);

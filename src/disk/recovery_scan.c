@@ -1,6 +1,7 @@
 /*
  * recovery_scan.c - first pass: selects the files, locates their blocks and indexes removed keys.
  */
+#include "base/array.h"
 #include "base/hash.h"
 #include "disk/damage.h"
 #include "disk/recovery_scan_impl.h"
@@ -95,21 +96,15 @@ static bool
 extent_add(struct recovery_scan *r, const struct file_list_file *f, uint64_t from, uint64_t to)
 {
     struct extent *last = r->extent_count > 0 ? &r->extents[r->extent_count - 1] : NULL;
-    size_t file = (size_t)(f - r->files.list), cap;
+    size_t file = (size_t)(f - r->files.list);
 
     r->sum.bytes += to - from;
     if (last && last->file == file && last->to == from && to - last->from <= EXTENT_BYTES) {
         last->to = to;
         return true;
     }
-    if (r->extent_count == r->extent_cap) {
-        cap = r->extent_cap ? 2 * r->extent_cap : 64;
-        last = realloc(r->extents, cap * sizeof *last);
-        if (!last) {
-            return false;
-        }
-        r->extents = last;
-        r->extent_cap = cap;
+    if (!array_reserve(&r->extents, &r->extent_cap, r->extent_count, sizeof *last)) {
+        return false;
     }
     r->extents[r->extent_count++] = (struct extent){ .from = from, .to = to, .file = file };
     return true;

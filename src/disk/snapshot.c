@@ -1,4 +1,5 @@
 #include "disk/snapshot.h"
+#include "base/array.h"
 #include "base/clock.h"
 #include "disk/block_writer.h"
 #include "proto/record_codec.h"
@@ -67,15 +68,8 @@ block_put(struct snapshot *s, const struct iovec *entries, int count, struct err
 {
     const struct block what = { .kind = BLOCK_ENTRIES };
 
-    if (s->offsets == s->offsets_max) {
-        size_t max = s->offsets_max > 0 ? 2 * s->offsets_max : 1024;
-        uint64_t *more = realloc(s->offset, max * sizeof *more);
-
-        if (more == NULL) {
-            return err_set(d, ERR_NOMEM, "%s", err_text(ERR_NOMEM));
-        }
-        s->offset = more;
-        s->offsets_max = max;
+    if (!array_reserve(&s->offset, &s->offsets_max, s->offsets, sizeof *s->offset)) {
+        return err_set(d, ERR_NOMEM, "%s", err_text(ERR_NOMEM));
     }
     s->offset[s->offsets++] = s->file.end;
     int error = block_writer_append(&s->file, &what, entries, count, 0);
