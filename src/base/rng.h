@@ -17,3 +17,13 @@ uint64_t rng_next(struct rng *r);
 uint64_t rng_below(struct rng *r, uint64_t limit);
 /* Uniform in [0, 1). */
 double rng_unit(struct rng *r);
+
+/* The finalizer of splitmix64: every bit of the result depends on every bit of x. Placement and
+ * the digests between nodes depend on its values. */
+static inline uint64_t
+rng_mix(uint64_t x)
+{
+    x = (x ^ x >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
+    x = (x ^ x >> 27) * UINT64_C(0x94d049bb133111eb);
+    return x ^ x >> 31;
+}

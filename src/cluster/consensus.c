@@ -376,14 +376,14 @@ consensus_step(struct consensus *c, const struct consensus_report *report, usec_
         }
         at = found_step(c, report, now);
         if (c->status.ring.digest == base) {
-            at = consensus_earlier(at, request_step(c, report->request, now));
+            at = num_min_i64(at, request_step(c, report->request, now));
         }
-        at = consensus_earlier(at, news_step(c, now));
+        at = num_min_i64(at, news_step(c, now));
         if (report->uses_leases) {
-            at = consensus_earlier(at, consensus_lease_step(c, report, now));
+            at = num_min_i64(at, consensus_lease_step(c, report, now));
         }
-        at = c->own_count > 0 ? at : consensus_earlier(at, consensus_ballot_step(c, now));
-        at = consensus_earlier(at, consensus_ballot_answer(c, now));
+        at = c->own_count > 0 ? at : num_min_i64(at, consensus_ballot_step(c, now));
+        at = num_min_i64(at, consensus_ballot_answer(c, now));
     } while (c->own_count > 0);
     assert(at > now);
     return at;

@@ -2,6 +2,7 @@
  * consensus_impl.h - declares what the consensus*.c files share.
  */
 #pragma once
+#include "base/num.h"
 #include "cluster/consensus.h"
 #include "cluster/voter.h"
 
@@ -148,12 +149,6 @@ usec_t consensus_save_holds_until(const struct consensus *c);
 void consensus_save_step(struct consensus *c, const struct consensus_report *report, usec_t now);
 
 /* -- helpers ----------------------------------------------------------------------------------- */
-
-static inline usec_t
-consensus_earlier(usec_t a, usec_t b)
-{
-    return a < b ? a : b;
-}
 
 static inline usec_t
 consensus_retry_time(unsigned tries)

@@ -132,7 +132,7 @@ static usec_t
 ask_jitter(const struct consensus *c)
 {
     uint64_t part[2] = { c->config.self.id, c->holder.lease.asked };
-    usec_t spread = consensus_earlier(ASK_ROOM * (usec_t)c->voter.members.count, LEASE_RENEW / 2);
+    usec_t spread = num_min_i64(ASK_ROOM * (usec_t)c->voter.members.count, LEASE_RENEW / 2);
 
     return (usec_t)(hash_bytes(part, sizeof part) % (uint64_t)(spread + 1));
 }
@@ -176,7 +176,7 @@ ask_step(struct consensus *c, const struct consensus_report *report, usec_t now)
     usec_t at;
 
     h->news_at = !is_new ? 0 : h->news_at != 0 ? h->news_at : now + ask_jitter(c);
-    at = is_new ? consensus_earlier(h->news_at, h->ask_at + LEASE_RENEW) : ask_again_at(c, &m);
+    at = is_new ? num_min_i64(h->news_at, h->ask_at + LEASE_RENEW) : ask_again_at(c, &m);
     if (now < at) {
         return at;
     }
@@ -339,5 +339,5 @@ consensus_lease_step(struct consensus *c, const struct consensus_report *report,
 {
     usec_t at = ask_step(c, report, now);
 
-    return c->own_count > 0 ? at : consensus_earlier(at, review_step(c, now));
+    return c->own_count > 0 ? at : num_min_i64(at, review_step(c, now));
 }

@@ -1,5 +1,6 @@
 #include "cluster/ring.h"
 
+#include "base/rng.h"
 #include "cluster/ketama.h"
 
 #include <assert.h>
@@ -161,15 +162,6 @@ minus_log(const struct logs *l, uint64_t h)
     return (zeros + 1) * ONE - l->at[step] - ((l->at[step + 1] - l->at[step]) * rest >> 24);
 }
 
-/* The finalizer of splitmix64: every bit of the result depends on every bit of x. */
-static uint64_t
-mix(uint64_t x)
-{
-    x = (x ^ x >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
-    x = (x ^ x >> 27) * UINT64_C(0x94d049bb133111eb);
-    return x ^ x >> 31;
-}
-
 /* -- native: the table ------------------------------------------------------------------------- */
 
 /* Scratch data for building the table, by node. */
@@ -212,7 +204,7 @@ draft_init(struct draft *d, const struct ring *r, const struct ring_node *const 
         uint64_t cap = (uint64_t)CLUSTER_PARTITIONS * r->place[i].weight * RING_CAP_PERCENT;
 
         d->room[i] = (uint32_t)((cap + total * 100 - 1) / (total * 100));
-        d->seed[i] = mix(sorted[i]->id);
+        d->seed[i] = rng_mix(sorted[i]->id);
         rooms += d->room[i];
     }
     assert(rooms >= CLUSTER_PARTITIONS);
@@ -230,7 +222,7 @@ draft_before(const struct draft *d, const struct ring *r, uint32_t a, uint32_t b
 static uint64_t
 draft_hash(const struct draft *d, uint32_t node, uint32_t partition)
 {
-    return mix(d->seed[node] + (partition + 1) * UINT64_C(0x9e3779b97f4a7c15));
+    return rng_mix(d->seed[node] + (partition + 1) * UINT64_C(0x9e3779b97f4a7c15));
 }
 
 /* Lists the candidates, with their costs. A short list spares most logarithms: -log2(u) is at least

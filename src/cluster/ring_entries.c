@@ -1,6 +1,7 @@
 #include "cluster/ring.h"
 
 #include "base/hash.h"
+#include "base/num.h"
 #include "base/panic.h"
 
 #include <assert.h>
@@ -107,12 +108,6 @@ ring_entry_hash(const struct ring_entry *op)
     return hash_bytes(bytes, len);
 }
 
-static int
-order_of(uint64_t a, uint64_t b)
-{
-    return (a > b) - (a < b);
-}
-
 /* Compares two entries of one node: > 0 if a wins, 0 if equal. With the same stamp and proposer
  * the bytes decide, so that all nodes still agree. */
 static int
@@ -126,14 +121,14 @@ ring_entry_order(const struct ring_entry *a, const struct ring_entry *b)
     if (a->stamp != b->stamp) {
         return a->stamp > b->stamp ? 1 : -1;
     }
-    order = order_of(a->proposer, b->proposer);
+    order = num_order(a->proposer, b->proposer);
     if (order != 0) {
         return order;
     }
     len_a = ring_entry_bytes(a, bytes_a);
     len_b = ring_entry_bytes(b, bytes_b);
     order = memcmp(bytes_a, bytes_b, len_a < len_b ? len_a : len_b);
-    return order != 0 ? order : order_of(len_a, len_b);
+    return order != 0 ? order : num_order(len_a, len_b);
 }
 
 bool
@@ -245,10 +240,10 @@ ops_has(const struct ring_entries *o, uint32_t place, node_id node)
 static int
 end_order(const struct ring_entry *a, const struct ring_entry *b)
 {
-    int order = order_of((uint64_t)a->stamp, (uint64_t)b->stamp);
+    int order = num_order((uint64_t)a->stamp, (uint64_t)b->stamp);
 
-    order = order != 0 ? order : order_of(a->proposer, b->proposer);
-    return order != 0 ? order : order_of(a->node, b->node);
+    order = order != 0 ? order : num_order(a->proposer, b->proposer);
+    return order != 0 ? order : num_order(a->node, b->node);
 }
 
 /* Sets o->oldest. Returns false if there is no REMOVED entry. */

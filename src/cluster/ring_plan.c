@@ -1,18 +1,13 @@
 #include "cluster/ring_plan.h"
+#include "base/num.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 static int
-order_of(uint64_t a, uint64_t b)
-{
-    return (a > b) - (a < b);
-}
-
-static int
 member_order(const void *id, const void *member)
 {
-    return order_of(*(const node_id *)id, ((const struct plan_member *)member)->id);
+    return num_order(*(const node_id *)id, ((const struct plan_member *)member)->id);
 }
 
 const struct plan_member *
@@ -25,19 +20,19 @@ int
 ring_plan_order(const struct vote_ring *a, const struct vote_ring *b)
 {
     if (a->generation == 0 || b->generation == 0) {
-        return order_of(a->generation, b->generation);
+        return num_order(a->generation, b->generation);
     }
     if (a->rank != b->rank) {
-        return order_of(a->rank, b->rank);
+        return num_order(a->rank, b->rank);
     }
     if (a->cluster != b->cluster) {
-        return order_of(b->cluster, a->cluster);
+        return num_order(b->cluster, a->cluster);
     }
     if (a->generation != b->generation) {
-        return order_of(a->generation, b->generation);
+        return num_order(a->generation, b->generation);
     }
-    return a->founded != b->founded ? order_of(b->founded, a->founded)
-                                    : order_of(a->epoch, b->epoch);
+    return a->founded != b->founded ? num_order(b->founded, a->founded)
+                                    : num_order(a->epoch, b->epoch);
 }
 
 /* -- votes ------------------------------------------------------------------------------------- */

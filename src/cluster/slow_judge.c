@@ -1,4 +1,5 @@
 #include "cluster/slow_judge.h"
+#include "base/num.h"
 
 #define DELAY_MIN   (20 * USEC_PER_MSEC)  /* less is noise of the scheduler */
 #define FAR_ABOVE   5                     /* times the delay of another link */
@@ -19,18 +20,12 @@
 #define PAUSE_MAX    (64 * PAUSE_MIN)
 #define PAUSE_FORGET (1800 * USEC_PER_SEC) /* of service; then the pause starts anew */
 
-static usec_t
-shorter(usec_t a, usec_t b)
-{
-    return a < b ? a : b;
-}
-
 /* -- what a node sees of a peer ---------------------------------------------------------------- */
 
 static void
 sample_add(struct slow_judge_meter *m, usec_t round_trip)
 {
-    m->sample[m->at] = (uint32_t)shorter(round_trip, UINT32_MAX);
+    m->sample[m->at] = (uint32_t)num_min_i64(round_trip, UINT32_MAX);
     m->at = (m->at + 1) % SLOW_JUDGE_SAMPLES;
     m->count += m->count < SLOW_JUDGE_SAMPLES;
 }
@@ -56,7 +51,7 @@ least_update(struct slow_judge_meter *m, usec_t round_trip, usec_t now)
         m->least[0] = round_trip;
         m->least_since = now;
     }
-    m->least[0] = shorter(m->least[0], round_trip);
+    m->least[0] = num_min_i64(m->least[0], round_trip);
 }
 
 void
@@ -67,7 +62,7 @@ slow_judge_measure(struct slow_judge_meter *m, struct slow_judge_sample s, usec_
     unsigned added = 0;
 
     least_update(m, left, now);
-    least = shorter(m->least[0], m->least[1]);
+    least = num_min_i64(m->least[0], m->least[1]);
     /* Without the pings that were held up, long stalls would look rare (coordinated omission). */
     do {
         sample_add(m, left);
@@ -116,14 +111,14 @@ meter_stands_out(const struct slow_judge_meter *m, const struct slow_judge_meter
 void
 slow_judge_round(struct slow_judge_meter *first, usec_t elapsed, usec_t now)
 {
-    usec_t step = shorter(elapsed, STEP_MAX);
+    usec_t step = num_min_i64(elapsed, STEP_MAX);
 
     for (struct slow_judge_meter *m = first; m; m = m->next) {
         if (meter_stands_out(m, first, false, now) ||
             (m->score > 0 && meter_stands_out(m, first, true, now))) {
-            m->score = shorter(m->score + step, SLOW_JUDGE_TIME);
+            m->score = num_min_i64(m->score + step, SLOW_JUDGE_TIME);
         } else {
-            m->score -= shorter(m->score, SCORE_FALL * step);
+            m->score -= num_min_i64(m->score, SCORE_FALL * step);
         }
         m->is_slow = m->score == SLOW_JUDGE_TIME || (m->is_slow && m->score > 0);
     }
@@ -172,7 +167,7 @@ slow_judge_count(struct slow_judge_tally *t, const struct slow_judge_vote *v, us
 {
     t->peers++;
     if (now < v->slow_until) {
-        t->round_trip = t->slow++ == 0 ? v->round_trip : shorter(t->round_trip, v->round_trip);
+        t->round_trip = t->slow++ == 0 ? v->round_trip : num_min_i64(t->round_trip, v->round_trip);
         t->slow_at_equal_load += now >= v->busier_until;
     }
 }
@@ -197,5 +192,5 @@ slow_judge_can_spare(struct slow_judge_ring r)
 usec_t
 slow_judge_pause(usec_t last, usec_t served)
 {
-    return last == 0 || served >= PAUSE_FORGET ? PAUSE_MIN : shorter(2 * last, PAUSE_MAX);
+    return last == 0 || served >= PAUSE_FORGET ? PAUSE_MIN : num_min_i64(2 * last, PAUSE_MAX);
 }

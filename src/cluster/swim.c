@@ -415,14 +415,14 @@ static usec_t
 wake_reckon(const struct swim *s)
 {
     uint16_t first = suspicion_first(&s->suspicions);
-    usec_t   wake = swim_earlier(swim_earlier(s->gossip_at, s->forget_at), s->again_at);
+    usec_t   wake = num_min_i64(num_min_i64(s->gossip_at, s->forget_at), s->again_at);
 
     if (first != SUSPICION_NONE) {
-        wake = swim_earlier(wake, s->suspicions.slot[first].deadline);
+        wake = num_min_i64(wake, s->suspicions.slot[first].deadline);
     }
-    wake = swim_earlier(wake, swim_probe_wake(s));
-    wake = swim_earlier(wake, swim_silence_wake(s));
-    wake = swim_earlier(wake, swim_sync_wake(s));
+    wake = num_min_i64(wake, swim_probe_wake(s));
+    wake = num_min_i64(wake, swim_silence_wake(s));
+    wake = num_min_i64(wake, swim_sync_wake(s));
     return wake < s->now ? s->now : wake;
 }
 

@@ -12,6 +12,7 @@
  * Tested in t/unit/cluster/swim.c.
  */
 #pragma once
+#include "base/num.h"
 #include "cluster/broadcast_queue.h"
 #include "cluster/member_table.h"
 #include "cluster/suspicion.h"
@@ -175,12 +176,6 @@ static inline size_t
 swim_peers(const struct swim *s)
 {
     return s->state_count[MEMBER_ALIVE] + s->state_count[MEMBER_SUSPECT];
-}
-
-static inline usec_t
-swim_earlier(usec_t a, usec_t b)
-{
-    return a < b ? a : b;
 }
 
 static inline bool

@@ -198,7 +198,7 @@ relays_run(struct swim *s)
             }
         }
         if (r->end_at > s->now) {
-            s->relay_at = swim_earlier(s->relay_at, swim_earlier(r->nack_at, r->end_at));
+            s->relay_at = num_min_i64(s->relay_at, num_min_i64(r->nack_at, r->end_at));
             s->relay[kept++] = *r;
         }
     }
@@ -225,7 +225,7 @@ swim_ping_req(struct swim *s, const struct swim_event *ev, const struct gossip_m
         .nack_at = s->now + s->config.probe_timeout * 4 / 5,
         .end_at = s->now + s->config.probe_interval,
     };
-    s->relay_at = swim_earlier(s->relay_at, r->nack_at);
+    s->relay_at = num_min_i64(s->relay_at, r->nack_at);
     d = swim_draft(s, &m->addr, GOSSIP_PING);
     if (d != NULL) {
         d->seq = r->seq;
@@ -334,9 +334,9 @@ swim_probe_wake(const struct swim *s)
     const struct probe *p = &s->probe;
 
     if (p->phase != PROBE_FREE) {
-        return swim_earlier(s->relay_at, p->phase == PROBE_DIRECT ? p->ask_at : p->end_at);
+        return num_min_i64(s->relay_at, p->phase == PROBE_DIRECT ? p->ask_at : p->end_at);
     }
-    return swim_earlier(s->relay_at, swim_peers(s) > 0 || s->awareness > 0 ? s->probe_at : NEVER);
+    return num_min_i64(s->relay_at, swim_peers(s) > 0 || s->awareness > 0 ? s->probe_at : NEVER);
 }
 
 void

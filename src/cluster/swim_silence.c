@@ -172,7 +172,7 @@ swim_silence_wake(const struct swim *s)
     usec_t wake = NEVER;
 
     for (size_t i = 0; i < s->silence_count; i++) {
-        wake = swim_earlier(wake, s->silence[i].round_at);
+        wake = num_min_i64(wake, s->silence[i].round_at);
     }
     return wake;
 }

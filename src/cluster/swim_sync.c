@@ -250,7 +250,7 @@ rejoin_alone(struct swim *s, size_t seeds, size_t dead)
 
         sync_with(s, &member_nth(s, MEMBER_SUSPECT, n)->info->addr);
     }
-    s->rejoin_wait = swim_earlier(2 * s->rejoin_wait, s->config.rejoin_interval);
+    s->rejoin_wait = num_min_i64(2 * s->rejoin_wait, s->config.rejoin_interval);
     s->rejoin_at = s->now + swim_vary(s, s->rejoin_wait);
 }
 
@@ -326,7 +326,7 @@ swim_sync_wake(const struct swim *s)
     usec_t wake = s->now + s->config.rejoin_interval;
 
     if (s->state_count[MEMBER_ALIVE] > 0 && !s->leaving) {
-        wake = swim_earlier(wake, s->sync_at);
+        wake = num_min_i64(wake, s->sync_at);
     }
-    return rejoin_is_needed(s) ? swim_earlier(wake, s->rejoin_at) : wake;
+    return rejoin_is_needed(s) ? num_min_i64(wake, s->rejoin_at) : wake;
 }

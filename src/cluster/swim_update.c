@@ -9,11 +9,7 @@
 uint64_t
 swim_digest_part(const struct member *m)
 {
-    uint64_t x = m->info->id * UINT64_C(0x9e3779b97f4a7c15) + member_incarnation(m);
-
-    x = (x ^ x >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
-    x = (x ^ x >> 27) * UINT64_C(0x94d049bb133111eb);
-    return x ^ x >> 31;
+    return rng_mix(m->info->id * UINT64_C(0x9e3779b97f4a7c15) + member_incarnation(m));
 }
 
 /* Wrap each change to another member in member_lift() and member_lay(), for counts and digest. */
@@ -380,7 +376,7 @@ member_suspect(struct swim *s, uint16_t index, node_id from)
 
     min = (usec_t)((scale > 1 ? scale : 1) * (double)(c->alpha * c->probe_interval));
     max = min * c->beta;
-    min = swim_earlier(max, min * ((usec_t)s->awareness + 1)); /* a slow node waits longer */
+    min = num_min_i64(max, min * ((usec_t)s->awareness + 1)); /* a slow node waits longer */
     wanted = wanted > SUSPICION_WANTED_MAX ? SUSPICION_WANTED_MAX : wanted;
     if (c->no_confirmation || n < 2 || n - 2 < wanted) {
         wanted = 0;
@@ -548,7 +544,7 @@ member_report(struct swim *s, uint16_t index, const struct gossip_message *gone)
     m->ahead = (uint32_t)(gone->incarnation - kept->incarnation);
     member_lay(s, m, gone->state);
     m->since = s->now - gone->stamp;
-    s->forget_at = swim_earlier(s->forget_at, m->since + s->config.remember);
+    s->forget_at = num_min_i64(s->forget_at, m->since + s->config.remember);
     if (swim_seed_invitation(s, &kept->addr) == CLUSTER_SEEDS_ANY) {
         swim_seed_taken(s, &kept->addr, kept);
     }

@@ -4,6 +4,7 @@
  * Seconds count steady time. Versions follow the time of day, but never go back. After a backward
  * step they have a lead, and advance at half speed until it is used up.
  */
+#include "base/num.h"
 #include "store/store_impl.h"
 
 #include <assert.h>
@@ -22,12 +23,6 @@
 /* A lead shrinks by 1 ms per interval, so that a wrong clock is not followed forever. A node
  * that is still ahead restores it with its next record. */
 #define CALM_SECONDS     60
-
-static uint64_t
-max_u64(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 static uint64_t
 version_of_ms(int64_t unix_ms)
@@ -77,7 +72,7 @@ version_at(const struct store *s, usec_t time)
                        atomic_load_explicit(&s->ahead, memory_order_acquire);
     usec_t lead = lead_time(s, time);
 
-    return lead > wall ? max_u64(version, version_of_ms(lead / USEC_PER_MSEC)) : version;
+    return lead > wall ? num_max_u64(version, version_of_ms(lead / USEC_PER_MSEC)) : version;
 }
 
 uint64_t
@@ -247,7 +242,7 @@ store_turn(struct store_ctx *c, usec_t now)
 void
 store_advance_versions(struct store_ctx *c, usec_t now)
 {
-    c->wall = max_u64(c->wall, version_now(c->store, now));
+    c->wall = num_max_u64(c->wall, version_now(c->store, now));
 }
 
 uint32_t
@@ -282,9 +277,9 @@ store_next_version(struct store_ctx *c, uint64_t above)
     uint64_t floor = atomic_load_explicit(&c->store->floor, memory_order_relaxed);
     uint64_t gone = atomic_load_explicit(&c->store->removed, memory_order_relaxed);
 
-    last = max_u64(max_u64(last, above), max_u64(floor, gone));
+    last = num_max_u64(num_max_u64(last, above), num_max_u64(floor, gone));
     /* The next counter value, with this node's tag. */
-    uint64_t v = max_u64(c->wall, (last | VERSION_TAG_MASK) + 1 + c->store->config.node_tag);
+    uint64_t v = num_max_u64(c->wall, (last | VERSION_TAG_MASK) + 1 + c->store->config.node_tag);
     assert(v > above && v >> 63 == 0);
     atomic_store_explicit(&c->clock, v, memory_order_relaxed);
     return v;
@@ -376,19 +371,19 @@ store_settled_version(const struct store_ctx *c)
 uint64_t
 store_absence_version(const struct store_ctx *c)
 {
-    return max_u64(store_settled_version(c), atomic_load(&c->store->removed));
+    return num_max_u64(store_settled_version(c), atomic_load(&c->store->removed));
 }
 
 uint64_t
 store_last_version(struct store_ctx *c)
 {
     struct store *s = c->store;
-    uint64_t v = max_u64(c->wall, atomic_load_explicit(&s->removed, memory_order_relaxed));
+    uint64_t v = num_max_u64(c->wall, atomic_load_explicit(&s->removed, memory_order_relaxed));
 
     spin_lock(&s->ctx_lock);
     for (unsigned i = 0; i < STORE_CTX_MAX; i++) {
         if (s->ctxs[i] != NULL) {
-            v = max_u64(v, atomic_load_explicit(&s->ctxs[i]->clock, memory_order_relaxed));
+            v = num_max_u64(v, atomic_load_explicit(&s->ctxs[i]->clock, memory_order_relaxed));
         }
     }
     spin_unlock(&s->ctx_lock);

@@ -1,4 +1,5 @@
 #include "bench/workload/keyspace.h"
+#include "base/rng.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,10 +14,7 @@
 static uint64_t
 id_mix(uint64_t id)
 {
-    id += GOLDEN;
-    id = (id ^ (id >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
-    id = (id ^ (id >> 27)) * UINT64_C(0x94d049bb133111eb);
-    return id ^ (id >> 31);
+    return rng_mix(id + GOLDEN);
 }
 
 size_t

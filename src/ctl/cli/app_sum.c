@@ -17,12 +17,6 @@ app_sum_ask(struct text_client *l, struct buf *ret, struct err_detail *d)
     return e == ERR_UNKNOWN || e == ERR_DENIED ? ERR_OK : e;
 }
 
-static uint64_t
-larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* Merges a delay into the list, which has one struct app_sum_delay for each name. */
 static void
 delay_add(struct buf *list, const struct listed_member *entry, const char *server)
@@ -40,7 +34,7 @@ delay_add(struct buf *list, const struct listed_member *entry, const char *serve
     snprintf(one.name, sizeof one.name, "%.*s", (int)name.len, name.ptr);
     for (size_t i = 0; i < list->len / sizeof one; i++) {
         if (all[i].is_gateway == one.is_gateway && strcmp(all[i].name, one.name) == 0) {
-            all[i].took_us = larger(all[i].took_us, one.took_us);
+            all[i].took_us = num_max_u64(all[i].took_us, one.took_us);
             all[i].was_paused |= one.was_paused;
             all[i].is_replica |= one.is_replica;
             return;
@@ -63,13 +57,13 @@ server_add(struct app_sum *s, struct buf *delays, const char *server, struct sli
 {
     struct listed_member entry;
 
-    s->connections += larger(stat_query_number(rows, "curr_connections"), own) - own;
+    s->connections += num_max_u64(stat_query_number(rows, "curr_connections"), own) - own;
     if (stat_rows_find(rows, "minute_count").len == 0) {
         return false;
     }
     s->gateway_connections =
-        larger(s->gateway_connections, stat_query_number(rows, "gateway_connections"));
-    s->older_gateways = larger(s->older_gateways, stat_query_number(rows, "older_gateways"));
+        num_max_u64(s->gateway_connections, stat_query_number(rows, "gateway_connections"));
+    s->older_gateways = num_max_u64(s->older_gateways, stat_query_number(rows, "older_gateways"));
     s->errors += stat_query_number(rows, "minute_errors");
     s->unanswered += stat_query_number(rows, "minute_unanswered");
     s->rejected += stat_query_number(rows, "minute_rejected");
@@ -106,7 +100,7 @@ sum_make(const struct member_poll *poll, bool is_new, struct app_sum *ret)
     for (size_t at = 0; at < delays.len; at += sizeof ret->delay) {
         const struct app_sum_delay *d = (const void *)(delays.ptr + at);
 
-        ret->longest_us = larger(ret->longest_us, d->took_us);
+        ret->longest_us = num_max_u64(ret->longest_us, d->took_us);
         if (delay_weight(d) > delay_weight(&ret->delay)) {
             ret->delay = *d;
         }

@@ -1,4 +1,5 @@
 #include "store/evict/pool_limits.h"
+#include "base/num.h"
 #include "store/evict/evict_rank.h"
 
 #include <stdlib.h>
@@ -10,12 +11,6 @@
 #define PAGES_SHARE  950000u /* of the memory for items, that reserves may have at most */
 
 #define LOAD(x) atomic_load_explicit(&(x), memory_order_relaxed)
-
-static int64_t
-lesser(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
 
 static int64_t
 share_of(int64_t bytes, uint32_t share)
@@ -75,7 +70,7 @@ sizes_bound(const struct pool_book *b, int64_t room)
 static struct tier
 tier_divide(const struct pool_book *b, int64_t bytes, int64_t usable)
 {
-    int64_t room = lesser(share_of(bytes, POOLS_RESERVE_MAX), share_of(usable, PAGES_SHARE));
+    int64_t room = num_min_i64(share_of(bytes, POOLS_RESERVE_MAX), share_of(usable, PAGES_SHARE));
     uint32_t shares = 0;
 
     for (unsigned id = 0; id < b->table->id_count; id++) {
@@ -90,7 +85,7 @@ tier_divide(const struct pool_book *b, int64_t bytes, int64_t usable)
 static int64_t
 tier_reserve(const struct pool_book *b, struct tier t, struct pool_size size)
 {
-    return share_of(t.whole, size.share) + lesser(size_here(b, size), t.size_max);
+    return share_of(t.whole, size.share) + num_min_i64(size_here(b, size), t.size_max);
 }
 
 static void
@@ -101,7 +96,7 @@ limits_set_locked(struct store *s)
     int64_t file = shape ? (int64_t)((shape->regions - BUSY_REGIONS) * shape->region_bytes) : 0;
     int64_t limit = (int64_t)LOAD(s->slab.limit);
     int64_t other = (int64_t)(slab_overhead_bytes(&s->slab) + (shape ? spill_reserve_bytes(s) : 0));
-    struct tier memory = tier_divide(b, limit, limit - lesser(other, limit));
+    struct tier memory = tier_divide(b, limit, limit - num_min_i64(other, limit));
     struct tier flash = tier_divide(b, file, file);
 
     for (unsigned id = 0; id < b->table->id_count; id++) {
@@ -115,7 +110,7 @@ limits_set_locked(struct store *s)
         /* Grown reserves may add up to more than the node: they protect only what is stored. */
         a->reserve.memory = share_of(in_memory, b->growth);
         a->reserve.flash = share_of(on_flash, b->growth);
-        a->reserve.total = share_of(lesser(asked, in_memory + on_flash), b->growth);
+        a->reserve.total = share_of(num_min_i64(asked, in_memory + on_flash), b->growth);
         a->is_cut = in_memory + on_flash < asked;
         a->max.memory =
             share_of(size_here(b, p->max) + share_of(memory.bytes, p->max.share), b->growth);
@@ -144,7 +139,7 @@ review_is_above(struct review *r, int64_t used, int64_t limit, bool was_above)
     if (r->quality == POOL_COUNT_ESTIMATE) {
         line = was_above ? limit : limit + limit / 4;
     }
-    r->slack = lesser(r->slack, llabs(used - line) / 4 + limit / DRIFT_SHARE);
+    r->slack = num_min_i64(r->slack, llabs(used - line) / 4 + limit / DRIFT_SHARE);
     return r->quality == POOL_COUNT_UNKNOWN ? was_above : used > line;
 }
 
@@ -323,7 +318,7 @@ window_advance_locked(struct store *s, unsigned id, bool is_shielded)
     if (has_window) {
         word_publish(&v->since, a->mark[0].epoch);
         word_publish(&v->since_second, a->mark[0].second);
-        word_publish(&v->item_bytes, (uint32_t)lesser(sum.memory / sum.items + 1, UINT32_MAX));
+        word_publish(&v->item_bytes, (uint32_t)num_min_i64(sum.memory / sum.items + 1, UINT32_MAX));
     }
     word_publish(&v->flags, (LOAD(v->flags) & ~(uint32_t)POOL_HAS_WINDOW) |
                                 (has_window ? POOL_HAS_WINDOW : 0));

@@ -1,4 +1,5 @@
 #include "store/replica/removals.h"
+#include "base/num.h"
 #include "base/spin.h"
 #include "store/store_raise.h"
 #include "store/touch_rank.h"
@@ -44,12 +45,6 @@ struct removals_bucket {
 static_assert(EXACT + 1 + SETS * FILTERS * FILTER_WORDS <= STORE_REMOVALS_MAX &&
                   FLOORS_AT_ONCE <= STORE_REMOVALS_MAX,
               "a bucket is read at once");
-
-static uint64_t
-higher(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 static uint64_t
 load(const _Atomic uint64_t *v)
@@ -172,7 +167,7 @@ filter_unite(struct filter *into, uint64_t *words, const struct filter *f, const
         words[i] |= more[i];
     }
     into->from = into->until == 0 || f->from < into->from ? f->from : into->from;
-    into->until = higher(into->until, f->until);
+    into->until = num_max_u64(into->until, f->until);
 }
 
 static void
@@ -238,7 +233,7 @@ filters_add(struct removals *r, struct removals_bucket *b, enum filter_set set,
     uint64_t *bits = &filter_words(r, b, set, which)[word->index % FILTER_WORDS];
 
     f->from = f->until == 0 || word->version < f->from ? word->version : f->from;
-    f->until = higher(f->until, word->version);
+    f->until = num_max_u64(f->until, word->version);
     f->bits += (uint32_t)__builtin_popcountll(word->hash & ~*bits);
     *bits |= word->hash;
 }
@@ -363,7 +358,8 @@ entries_add(struct removals *r, struct removals_bucket *b, const struct removal_
     }
     word = word_of_key(out.hash);
     word.is_learned = out.is_learned;
-    word.version = out.touches > 0 ? higher(out.version, touch_version(&out, now)) : out.version;
+    word.version =
+        out.touches > 0 ? num_max_u64(out.version, touch_version(&out, now)) : out.version;
     word.digest = out.digest;
     filters_add(r, b, out.is_learned ? SET_LEARNED : SET_OWN, &word);
     filters_add(r, b, SET_STRICT, &word);
@@ -463,7 +459,7 @@ removals_add(struct removals *r, const struct removal_note *note, uint64_t now)
 static uint64_t
 floor_of(const struct removals *r, unsigned part)
 {
-    return higher(load(&r->floor[part]), load(&r->forgotten));
+    return num_max_u64(load(&r->floor[part]), load(&r->forgotten));
 }
 
 struct removals_match
@@ -497,7 +493,8 @@ removals_find(struct removals *r, struct slice key, uint64_t hash)
 uint64_t
 removals_newest(const struct removals *r, unsigned part)
 {
-    return higher(higher(load(&r->newest[part]), load(&r->newest_word)), floor_of(r, part));
+    return num_max_u64(num_max_u64(load(&r->newest[part]), load(&r->newest_word)),
+                       floor_of(r, part));
 }
 
 static void
