@@ -6,7 +6,6 @@
 #include "admin/admin_handler.h"
 #include "encoding/uri.h"
 
-#include <assert.h>
 #include <jansson.h>
 
 /* Writes the rows without a node ID, except the one named by but. */

@@ -374,7 +374,7 @@ struct renewal *
 renewal_new(const struct settings *s)
 {
     const struct settings_cluster *c = &s->cluster;
-    const char *keys = cluster_io_wanted(s) ? settings_said(c->cluster_keys) : NULL;
+    const char *keys = settings_has_cluster(s) ? settings_said(c->cluster_keys) : NULL;
     /* A group without its first file is not in use. */
     const char *const paths[GROUPS][GROUP_FILES] = {
         [GROUP_CONFIG] = { settings_said(s->process.config) },

@@ -98,8 +98,8 @@ server_reserved_fds(const struct settings *s)
     reserved += settings_has_udp(s) ? 2 * (size_t)s->net.threads : 0;
     /* The event loops of the handshake threads. */
     reserved += s->tls.tls_cert[0] != '\0' ? 3 * (size_t)s->net.threads : 0;
-    reserved += cluster_io_wanted(s) ? SERVER_CLUSTER_FDS(s->net.threads) : 0;
-    reserved += cluster_io_wanted(s) && !settings_is_gateway(s) ? SERVER_GATEWAY_FDS : 0;
+    reserved += settings_has_cluster(s) ? SERVER_CLUSTER_FDS(s->net.threads) : 0;
+    reserved += settings_has_cluster(s) && !settings_is_gateway(s) ? SERVER_GATEWAY_FDS : 0;
     reserved += settings_has_flash(s) ? SETTINGS_FLASH_FILES_MAX + (size_t)s->net.threads : 0;
     reserved += strcmp(s->admin.http, "no") != 0 ? HTTP_FDS : 0;
     return reserved;
@@ -183,7 +183,7 @@ server_open_http(struct server *srv, struct err_detail *d)
         .loop = &srv->loop,
         .host = srv->settings->net.host,
         .client_port = acceptor_port(&srv->acceptor),
-        .clustered = cluster_io_wanted(srv->settings),
+        .clustered = settings_has_cluster(srv->settings),
         .members = srv->members,
     };
 
@@ -196,7 +196,7 @@ server_open_ports(struct server *srv, struct err_detail *d)
     err_t e = acceptor_open(&srv->acceptor, srv->node, srv->certs, &srv->loop, d);
 
     e = e ? e : udp_open(&srv->udp, srv->node, d);
-    if (!e && cluster_io_wanted(srv->settings)) {
+    if (!e && settings_has_cluster(srv->settings)) {
         /* A key file that cannot be read is a wrong setting. */
         e = peer_auth_open(srv->settings, &srv->peer_auth, d);
         const char *tenant = e ? "" : keyring_file_tenant(peer_auth_keys(srv->peer_auth));
@@ -253,7 +253,7 @@ server_new_node(struct server *srv, struct err_detail *d)
     sigaddset(&ours, SIGUSR1);
     sigaddset(&ours, SIGHUP);
     pthread_sigmask(SIG_BLOCK, &ours, NULL);
-    e = memfile_open(&srv->memfile, s, cluster_io_wanted(s), &facts, d);
+    e = memfile_open(&srv->memfile, s, settings_has_cluster(s), &facts, d);
     if (!e) {
         srv->node = node_new(srv->settings, &facts, facts.start, d);
         if (srv->node != NULL && !memfile_take_up(&srv->memfile, srv->node, &srv->ring)) {

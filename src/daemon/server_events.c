@@ -281,7 +281,7 @@ void
 server_events_report_ready(struct server *srv)
 {
     /* A standalone node keeps standard error empty, as memcached does. */
-    bool is_shown = cluster_io_wanted(srv->settings) || log_to_journal();
+    bool is_shown = settings_has_cluster(srv->settings) || log_to_journal();
 
     log_line(is_shown ? LOG_LEVEL_NOTICE : LOG_LEVEL_INFO,
              "node: magpied " MAGPIE_VERSION " serves, %lld threads",

@@ -7,7 +7,6 @@
 #include "disk/recovery_scan_impl.h"
 #include "disk/truncation.h"
 
-#include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>

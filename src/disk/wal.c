@@ -2,7 +2,6 @@
 #include "base/clock.h"
 #include "disk/block_writer.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

@@ -64,9 +64,7 @@ worker_free(struct worker *w)
     for (size_t i = 0; i < sizeof w->scratch / sizeof w->scratch[0]; i++) {
         buf_free(&w->scratch[i]);
     }
-    if (w->ctx) {
-        store_ctx_free(w->ctx);
-    }
+    store_ctx_free(w->ctx);
     free(w->pool_counts);
     free(w->login_state);
     free(w->slow);

@@ -119,17 +119,6 @@ peer_read_hello(const char in[PEER_HELLO], struct peer_hello *ret)
 
 #define CHECKED (PEER_HEADER - sizeof(uint32_t)) /* bytes in front of the check */
 
-static const uint8_t levels[] = {
-#define FRAME(name, number, needs, ...) [number] = (needs),
-#include "proto/peer_frames.def"
-};
-
-bool
-peer_is_known_to(enum peer_type type, const struct member_info *m)
-{
-    return member_level(m) >= levels[type];
-}
-
 void
 peer_write_header(const struct peer_frame *f, char out[PEER_HEADER])
 {
@@ -176,7 +165,7 @@ peer_read_frame(struct slice in, struct peer_frame *ret)
     take(&t, &ret->origin, sizeof ret->origin);
     take(&t, &check, sizeof check);
     if (magic != PEER_MAGIC || version != CLUSTER_VERSION || type < PEER_COMMANDS ||
-        type >= sizeof levels / sizeof levels[0] || ret->body_len > PEER_BODY_MAX ||
+        type >= PEER_TYPES_END || ret->body_len > PEER_BODY_MAX ||
         check != (uint32_t)hash_bytes(in.ptr, CHECKED)) {
         return PEER_MALFORMED;
     }

@@ -154,9 +154,8 @@ bool peer_read_hello(const char in[PEER_HELLO], struct peer_hello *ret);
 enum peer_type {
 #define FRAME(name, number, ...) PEER_##name = (number),
 #include "proto/peer_frames.def"
+    PEER_TYPES_END
 };
-/* True if the member's release knows the type. */
-bool peer_is_known_to(enum peer_type type, const struct member_info *m);
 
 /* Flags. */
 enum {

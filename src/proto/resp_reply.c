@@ -4,7 +4,6 @@
 #include "proto/emit.h"
 #include "base/num.h"
 #include "proto/resp.h"
-#include <assert.h>
 
 #define ABOUT_MAX 128 /* bytes of client input quoted in an error */
 

@@ -12,8 +12,6 @@
 #include "settings/memcached_errors.h"
 #include "settings/settings_cluster.h"
 
-#include <assert.h>
-
 #define NAME_MAX_BYTES 64 /* of a setting's name, NUL included */
 #define ENV_PREFIX     "MAGPIE_"
 

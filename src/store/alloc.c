@@ -285,12 +285,6 @@ spec_layout(const struct store *s, const struct store_spec *spec, uint32_t layou
     return is_short ? ITEM_SHORT : layout;
 }
 
-size_t
-item_spec_bytes(const struct store *s, const struct store_spec *spec)
-{
-    return meta_key_at(spec_layout(s, spec, 0)) + spec->key.len + spec->value_len;
-}
-
 static void
 item_fill(struct item *it, uint32_t meta, const struct store_spec *spec)
 {

@@ -466,8 +466,6 @@ void item_release_all(struct store_ctx *c, struct slab_class *k, struct item **i
                       unsigned count);
 /* Returns the item's size in memcached, which -I and classic tables use. */
 size_t store_classic_size(const struct store *s, const struct store_spec *spec);
-/* Returns the bytes of header, key and value of such an item. */
-size_t item_spec_bytes(const struct store *s, const struct store_spec *spec);
 /* A private item with the layout bits `layout` at least; fields zero but the key. */
 struct item *item_make(struct store_ctx *c, const struct store_spec *spec, uint32_t layout);
 /* The same, but pieces are left to store_extend(). */

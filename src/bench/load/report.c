@@ -37,13 +37,9 @@ report_results(const struct load_result *r)
         .client_load = (double)r->client_cpu / (seconds * (double)USEC_PER_SEC),
         .client_busiest = r->client_busiest,
         .hit_ratio = late >= 0 ? late : result_hit_ratio(r),
-        .mean = (double)hist_mean(&all) / 1e3,
         .p50 = percentile(&all, 50),
-        .p90 = percentile(&all, 90),
         .p99 = percentile(&all, 99),
         .p999 = percentile(&all, 99.9),
-        .p9999 = percentile(&all, 99.99),
-        .max = (double)hist_max(&all) / 1e3,
     };
 }
 

@@ -14,7 +14,7 @@ struct report_results {
     double client_load; /* cores used by the load generator */
     double client_busiest; /* busiest thread, 0..1; near 1 the client is the bottleneck */
     double hit_ratio;   /* 0..1, excluding a trace's warm-up; negative: no gets */
-    double mean, p50, p90, p99, p999, p9999, max; /* latency of all requests, microseconds */
+    double p50, p99, p999; /* latency of all requests, microseconds */
 };
 
 /* Scans about 10,000 buckets; call it after a run. */

@@ -1,5 +1,4 @@
 #include "bench/load/result.h"
-#include <string.h>
 
 void
 result_clear(struct load_result *r)

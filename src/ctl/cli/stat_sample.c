@@ -101,7 +101,6 @@ stat_sample_read(struct stat_sample *s, usec_t now, struct slice stats, struct s
         .evictions = stat_query_number(stats, "evictions"),
         .items = stat_query_number(stats, "curr_items"),
         .bytes = stat_query_number(stats, "bytes"),
-        .limit = stat_query_number(stats, "limit_maxbytes"),
         .used = stat_sample_used(stats, stats),
         .connections = stat_query_number(stats, "curr_connections"),
     };

@@ -12,7 +12,7 @@ struct stat_sample {
     usec_t   when;     /* 0: no sample */
     uint64_t commands; /* key commands only */
     uint64_t gets, hits, evictions;
-    uint64_t items, bytes, limit, connections;
+    uint64_t items, bytes, connections;
     double   used;     /* stat_sample_used() */
     /* Cumulative latency histogram, by ascending bound. */
     struct {

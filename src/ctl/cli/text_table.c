@@ -1,7 +1,6 @@
 #define _GNU_SOURCE /* strverscmp() */
 #include "ctl/cli/text_table.h"
 #include "encoding/duration.h"
-#include "ctl/cli/stat_query.h"
 #include "encoding/stat_json.h"
 #include <libsmartcols/libsmartcols.h>
 #include <stdarg.h>

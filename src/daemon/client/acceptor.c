@@ -11,7 +11,6 @@
 #include "node/core/overload_log.h"
 #include "node/stats/watch.h"
 
-#include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>

@@ -3,7 +3,6 @@
 #include "cluster/view.h"
 #include "node/stats/slow_commands.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #define LINES_MAX 10u /* per second, so that logging adds no latency */

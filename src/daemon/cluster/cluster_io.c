@@ -7,7 +7,6 @@
 #include "daemon/cluster/cluster_log.h"
 #include "daemon/cluster/local_member.h"
 #include "daemon/os/systemd.h"
-#include "net/sockaddr.h"
 #include "node/core/node.h"
 #include "node/core/worker.h"
 #include "node/stats/own_findings.h"
@@ -20,12 +19,6 @@
 
 #define GOSSIP_LOG_EVERY  (10 * USEC_PER_SEC)
 #define GOSSIP_LEAVE_WAIT (300 * USEC_PER_MSEC)
-
-bool
-cluster_io_wanted(const struct settings *s)
-{
-    return settings_has_cluster(s);
-}
 
 usec_t
 cluster_io_scale(const struct cluster_io *g, usec_t lan)

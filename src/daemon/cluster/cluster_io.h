@@ -25,9 +25,6 @@ struct settings;
 struct peer_auth;
 struct worker_threads;
 
-/* True if the settings enable clustering. */
-bool cluster_io_wanted(const struct settings *s);
-
 struct cluster_io_config {
     struct node      *node; /* not owned */
     struct loop      *loop; /* main loop; not owned */

@@ -8,7 +8,6 @@
 #include "daemon/cluster/cluster_io_impl.h"
 #include "daemon/peer/keyring_file.h"
 #include "daemon/peer/peer_auth.h"
-#include "net/sockaddr.h"
 #include "node/core/gateway_table.h"
 #include "node/core/node.h"
 

@@ -2,7 +2,6 @@
 #include "base/log.h"
 #include "cluster/consensus.h"
 #include "membership/gossip_crypto.h"
-#include "net/sockaddr.h"
 #include "node/stats/history.h"
 
 #include <stdio.h>

@@ -1,6 +1,5 @@
 #include "daemon/cluster/duplicate_log.h"
 #include "base/log.h"
-#include "net/sockaddr.h"
 
 #define OVERLAP_MAX     (60 * USEC_PER_SEC) /* also the time between two errors */
 #define FORGOTTEN_AFTER (45 * USEC_PER_SEC) /* without a report; a refused node retries sooner */

@@ -2,7 +2,6 @@
 #include "crypto/secret.h"
 #include "daemon/peer/peer_auth.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

@@ -362,9 +362,7 @@ static void
 recovery_free(struct recovery *all)
 {
     for (unsigned i = 0; i < all->config.threads; i++) {
-        if (all->reader[i].ctx != NULL) {
-            store_ctx_free(all->reader[i].ctx);
-        }
+        store_ctx_free(all->reader[i].ctx);
     }
     for (unsigned i = 0; all->restore != NULL && i < all->config.threads; i++) {
         recovery_apply_fini(&all->restore[i]);

@@ -16,7 +16,6 @@
 #include "store/store_replication.h"
 
 #include <pthread.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <time.h>
@@ -396,9 +395,7 @@ snapshot_thread_start(const struct snapshot_thread_config *config, struct snapsh
     all->last_bytes = config->last_bytes;
     all->ctx = store_ctx_new(config->node->store, &config->node->snapshots);
     if (all->ctx == NULL || !thread_worker_start(&all->thread, snapshots_main, all)) {
-        if (all->ctx != NULL) {
-            store_ctx_free(all->ctx);
-        }
+        store_ctx_free(all->ctx);
         free(all);
         return err_set(d, ERR_NOMEM, "cannot start the snapshot thread");
     }

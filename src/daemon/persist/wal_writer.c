@@ -13,7 +13,6 @@
 
 #include <assert.h>
 #include <pthread.h>
-#include <assert.h>
 #include <stdlib.h>
 
 #define BLOCK_BYTES    (256u << 10)          /* a block ends once it reaches this size */
@@ -369,9 +368,7 @@ wal_writer_free(struct wal_writer *s)
         return;
     }
     wal_close(s->log);
-    if (s->ctx != NULL) {
-        store_ctx_free(s->ctx);
-    }
+    store_ctx_free(s->ctx);
     pthread_mutex_destroy(&s->marking);
     buf_free(&s->notes);
     free(s->queue);

@@ -8,8 +8,6 @@
 #include "node/core/client.h"
 #include "settings/write_level.h"
 
-struct peer_frame;
-
 /* The lookup and store results of a command, for watchers. */
 struct exec_trace {
     bool             looked;     /* the next three fields are valid */

@@ -33,7 +33,6 @@ struct app_stats;
 struct auth;
 struct flash;
 struct store;
-struct store_tuning;
 struct conn_table;
 struct gateway_table;
 struct history;

@@ -2,7 +2,6 @@
 #include "node/core/replyq_segment.h"
 #include "store/store_flash.h"
 #include <assert.h>
-#include <stdint.h>
 #include <stdlib.h>
 
 /* Bytes. No turn sends more, and further values might have to be decompressed first. */

@@ -2,7 +2,6 @@
  * link_bytes.c - parses the bytes that a link receives, and hands out those that it sends.
  */
 #include "node/peer/link.h"
-#include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
 
 #include <assert.h>

@@ -20,12 +20,10 @@
 #include "types/command.h"
 #include "types/reply.h"
 
-struct client;
 struct link;
 struct peer_frame;
 struct record;
 struct request;
-struct replyq_segment;
 
 /* Logs and replicates the change, and unlocks the key. */
 void replicate_change(struct exec_ctx *x, struct store_txn *t);

@@ -10,7 +10,6 @@
 #include "proto/key_namespace.h"
 #include "proto/resp_transaction.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 #define WORDS_BYTES (64u << 10) /* allowed in a command in addition to the largest value */

@@ -5,7 +5,6 @@
 #include "store/store_replication.h"
 #include "types/limits.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 #define STEP_BUCKETS    8u         /* of the hash table: about fifty items, 25 usec */

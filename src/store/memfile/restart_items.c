@@ -11,8 +11,6 @@
 #include "store/compress/compressed_item.h"
 #include "store/compress/packed_value.h"
 
-#include <assert.h>
-
 #define BATCH      16u /* items per batch of bucket prefetches */
 #define GRAIN      sizeof(struct item) /* bytes in which no two chunks begin */
 #define GRAIN_BITS 64u
