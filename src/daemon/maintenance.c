@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/maintenance.h"
 #include "base/clock.h"
 #include "base/panic.h"
@@ -170,8 +169,7 @@ maintenance_main(void *arg)
 {
     struct maintenance *u = arg;
 
-    (void)pthread_setname_np(pthread_self(), "mp-maint");
-    panic_thread_start();
+    thread_begin("mp-maint");
     pthread_mutex_lock(&u->thread.lock);
     while (!u->thread.stop) {
         usec_t sleep;

@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/pause_watch.h"
 #include "base/log.h"
 #include "base/panic.h"
@@ -125,8 +124,7 @@ watch_main(void *arg)
 {
     struct pause_watch *p = arg;
 
-    (void)pthread_setname_np(pthread_self(), "mp-pause");
-    panic_thread_start();
+    thread_begin("mp-pause");
     pthread_mutex_lock(&p->thread.lock);
     while (!p->thread.stop) {
         if (p->idle_ticks < REST_TICKS) {

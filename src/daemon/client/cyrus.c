@@ -1,4 +1,4 @@
-#define _GNU_SOURCE /* pthread_setname_np(), pthread_timedjoin_np() */
+#define _GNU_SOURCE /* pthread_timedjoin_np() */
 #include "config.h"
 
 #include "daemon/client/cyrus.h"
@@ -238,8 +238,7 @@ cyrus_main(void *arg)
 {
     struct cyrus *c = arg;
 
-    (void)pthread_setname_np(pthread_self(), "mp-sasl");
-    panic_thread_start();
+    thread_begin("mp-sasl");
     pthread_mutex_lock(&c->lock);
     while (!c->stop) {
         bool served;

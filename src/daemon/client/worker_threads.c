@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/client/worker_threads.h"
 #include "base/log.h"
 #include "base/panic.h"
@@ -39,7 +38,6 @@
 
 #include <assert.h>
 #include <pthread.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -404,11 +402,8 @@ static void *
 thread_main(void *arg)
 {
     struct thread *t = arg;
-    char name[16];
 
-    snprintf(name, sizeof name, "mp-worker-%u", t->worker->index);
-    (void)pthread_setname_np(pthread_self(), name);
-    panic_thread_start();
+    thread_begin("mp-worker-%u", t->worker->index);
     thread_verbose(t); /* before the first iteration, so that new lines wake this thread */
     loop_run(&t->loop);
     ev_timer_stop(t->loop.ev, &t->deadline);

@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* pthread_setname_np() */
 #include "config.h"
 
 #include "daemon/cluster/seeds.h"
@@ -139,8 +138,7 @@ entry_main(void *arg)
     struct seed_lookup_result found = { .count = 0 };
     struct err_detail why = { "" };
 
-    (void)pthread_setname_np(pthread_self(), "mp-lookup");
-    panic_thread_start();
+    thread_begin("mp-lookup");
     if (!seed_lookup_entry(e->text, s->port, s->folder, &found, &why)) {
         why.text[0] = '\0';
     }
@@ -319,8 +317,7 @@ seeds_main(void *arg)
 {
     struct seeds *s = arg;
 
-    (void)pthread_setname_np(pthread_self(), "mp-seeds");
-    panic_thread_start();
+    thread_begin("mp-seeds");
     pthread_mutex_lock(&s->lock);
     while (!s->stop) {
         struct seed_lookup_result all = { .count = 0 };

@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/flash/flash_thread.h"
 #include "base/log.h"
 #include "base/panic.h"
@@ -254,8 +253,7 @@ thread_main(void *arg)
 {
     struct flash_thread *t = arg;
 
-    (void)pthread_setname_np(pthread_self(), "mp-flash");
-    panic_thread_start();
+    thread_begin("mp-flash");
     if (atomic_load(&t->phase) == PHASE_LOADS) {
         values_load(t);
     }

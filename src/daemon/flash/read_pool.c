@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/flash/read_pool.h"
 #include "base/panic.h"
 #include "daemon/os/thread.h"
@@ -60,8 +59,7 @@ pool_main(void *arg)
 {
     struct read_pool *p = arg;
 
-    (void)pthread_setname_np(pthread_self(), "mp-flash-read");
-    panic_thread_start();
+    thread_begin("mp-flash-read");
     for (struct flash_io *io; (io = pool_take(p)) != NULL;) {
         struct read_pool_inbox *inbox = io->driver;
         usec_t began = clock_now();

@@ -1,7 +1,10 @@
-#define _GNU_SOURCE /* pthread_setattr_default_np() */
+#define _GNU_SOURCE /* pthread_setattr_default_np(), pthread_setname_np() */
 #include "daemon/os/thread.h"
+#include "base/panic.h"
 
 #include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <time.h>
 
 #define SMALL_STACK_BYTES (1u << 20)
@@ -18,6 +21,19 @@ thread_start(pthread_t *id, void *(*run)(void *arg), void *arg)
     rc = pthread_create(id, NULL, run, arg);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return rc == 0;
+}
+
+void
+thread_begin(const char *fmt, ...)
+{
+    char name[16];
+    va_list args;
+
+    va_start(args, fmt);
+    (void)vsnprintf(name, sizeof name, fmt, args);
+    va_end(args);
+    (void)pthread_setname_np(pthread_self(), name);
+    panic_thread_start();
 }
 
 void

@@ -5,11 +5,14 @@
  */
 #pragma once
 #include "base/clock.h"
+#include "base/err.h"
 #include <pthread.h>
 #include <stdbool.h>
 
 /* Starts a thread with all signals blocked; the main thread handles them.  False on failure. */
 bool thread_start(pthread_t *id, void *(*run)(void *arg), void *arg);
+/* Names the calling thread and calls panic_thread_start().  It ends with panic_thread_stop(). */
+PRINTF(1, 2) void thread_begin(const char *fmt, ...);
 
 /* Gives later threads, also those of libraries, stacks of at most 1 MiB, to save address space. */
 void thread_shrink_stacks(void);

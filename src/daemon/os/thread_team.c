@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/os/thread_team.h"
 #include "base/panic.h"
 #include "daemon/os/thread.h"
@@ -6,7 +5,6 @@
 #include <assert.h>
 #include <semaphore.h>
 #include <stdatomic.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 struct member {
@@ -38,11 +36,8 @@ member_main(void *arg)
     struct member *m = arg;
     struct thread_team *team = m->team;
     unsigned index = (unsigned)(m - team->member);
-    char name[16];
 
-    (void)snprintf(name, sizeof name, "%s-%u", team->name, index);
-    (void)pthread_setname_np(pthread_self(), name);
-    panic_thread_start();
+    thread_begin("%s-%u", team->name, index);
     for (semaphore_wait(&m->go); team->fn != NULL; semaphore_wait(&m->go)) {
         team->fn(team->arg, index);
         if (atomic_fetch_sub(&team->running, 1) == 1) {

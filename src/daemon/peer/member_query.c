@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/peer/member_query.h"
 #include "base/panic.h"
 #include "daemon/os/thread.h"
@@ -355,8 +354,7 @@ query_main(void *arg)
 {
     struct member_query *q = arg;
 
-    (void)pthread_setname_np(pthread_self(), "mp-query");
-    panic_thread_start();
+    thread_begin("mp-query");
     loop_run(&q->loop);
     query_take_posted(q);
     for (struct query_conn *c = q->conns, *next; c; c = next) {

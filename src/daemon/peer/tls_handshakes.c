@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/peer/tls_handshakes.h"
 #include "base/panic.h"
 #include "daemon/os/thread.h"
@@ -158,8 +157,7 @@ tls_handshakes_main(void *arg)
 {
     struct tls_handshakes *s = arg;
 
-    (void)pthread_setname_np(pthread_self(), "mp-tls");
-    panic_thread_start();
+    thread_begin("mp-tls");
     ev_io_init(&s->ready, tls_handshakes_on_ready, s->epoll, EV_READ);
     ev_io_start(s->loop.ev, &s->ready);
     loop_run(&s->loop);

@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/persist/recovery.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -181,11 +180,8 @@ static void *
 reader_main(void *arg)
 {
     struct reader *r = arg;
-    char name[16];
 
-    snprintf(name, sizeof name, "mp-recovery-%u", (unsigned)(r - r->all->reader));
-    (void)pthread_setname_np(pthread_self(), name);
-    panic_thread_start();
+    thread_begin("mp-recovery-%u", (unsigned)(r - r->all->reader));
     r->work(r);
     panic_thread_stop();
     return NULL;
@@ -348,8 +344,7 @@ recovery_main(void *arg)
 {
     struct recovery *all = arg;
 
-    (void)pthread_setname_np(pthread_self(), "mp-recovery-0");
-    panic_thread_start();
+    thread_begin("mp-recovery-0");
     recovery_read(all);
     recovery_tell_end(all);
     panic_thread_stop();

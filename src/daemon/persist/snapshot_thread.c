@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/persist/snapshot_thread.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -354,9 +353,8 @@ snapshots_main(void *arg)
     struct snapshot_thread *all = arg;
     usec_t told = 0;
 
-    (void)pthread_setname_np(pthread_self(), "mp-snapshot");
+    thread_begin("mp-snapshot");
     (void)setpriority(PRIO_PROCESS, 0, NICE); /* on Linux, of this thread alone */
-    panic_thread_start();
     pthread_mutex_lock(&all->thread.lock);
     while (!atomic_load_explicit(&all->thread.stop, memory_order_relaxed)) {
         pthread_mutex_unlock(&all->thread.lock);

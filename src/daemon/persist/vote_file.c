@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/persist/vote_file.h"
 #include "base/hash.h"
 #include "base/log.h"
@@ -115,8 +114,7 @@ votes_main(void *arg)
     struct buf bytes = { 0 };
     uint64_t taken = 0, saved = 0;
 
-    (void)pthread_setname_np(pthread_self(), "mp-votes");
-    panic_thread_start();
+    thread_begin("mp-votes");
     pthread_mutex_lock(&f->thread.lock);
     while (!f->thread.stop) {
         if (taken != f->number) {

@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/persist/wal_thread.h"
 #include "base/clock.h"
 #include "base/panic.h"
@@ -107,8 +106,7 @@ writer_main(void *arg)
 {
     struct wal_thread *w = arg;
 
-    (void)pthread_setname_np(pthread_self(), "mp-wal");
-    panic_thread_start();
+    thread_begin("mp-wal");
     pthread_mutex_lock(&w->thread.lock);
     while (!w->thread.stop) {
         enum thread_req thread_req = w->thread_req;
