@@ -157,15 +157,12 @@ listener_shed(struct listener *l, int fd)
 static err_t
 listener_set_options(int fd, int family, struct err_detail *d)
 {
-    static const int on = 1;
+    err_t e = socket_enable(fd, SOL_SOCKET, SO_REUSEADDR, d, "setsockopt(SO_REUSEADDR)");
 
-    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) < 0) {
-        return socket_fail(-1, d, "setsockopt(SO_REUSEADDR)");
+    if (!e && family == AF_INET6) {
+        e = socket_enable(fd, IPPROTO_IPV6, IPV6_V6ONLY, d, "setsockopt(IPV6_V6ONLY)");
     }
-    if (family == AF_INET6 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on) < 0) {
-        return socket_fail(-1, d, "setsockopt(IPV6_V6ONLY)");
-    }
-    return ERR_OK;
+    return e;
 }
 
 /* Options that accepted sockets inherit, so that a connection costs no setsockopt(). */

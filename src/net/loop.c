@@ -174,3 +174,11 @@ loop_library(void)
 {
     return "libev-" STRING(EV_VERSION_MAJOR) "." STRING(EV_VERSION_MINOR);
 }
+
+void
+loop_set_timer(const struct loop *l, struct ev_timer *timer, usec_t delay)
+{
+    ev_timer_stop(l->ev, timer);
+    ev_timer_set(timer, (double)delay / (double)USEC_PER_SEC, 0.);
+    ev_timer_start(l->ev, timer);
+}

@@ -72,6 +72,9 @@ void loop_defer(struct loop *l, struct loop_job *job);
 /* Dequeues a job.  No-op if idle. */
 void loop_cancel(struct loop_job *job);
 
+/* Starts or restarts a timer that fires once.  delay counts from libev's cached time. */
+void loop_set_timer(const struct loop *l, struct ev_timer *timer, usec_t delay);
+
 /* Limits an action to one per interval.  True if *next has come, and then advances it. */
 bool loop_is_due(const struct loop *l, usec_t *next, usec_t interval);
 

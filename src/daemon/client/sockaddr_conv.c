@@ -11,3 +11,12 @@ sockaddr_conv_of(const struct sockaddr_storage *sa)
     }
     return a;
 }
+
+struct conn_addr
+sockaddr_conv_local(int fd)
+{
+    struct sockaddr_storage sa = { .ss_family = AF_UNSPEC };
+
+    (void)getsockname(fd, (struct sockaddr *)&sa, &(socklen_t){ sizeof sa });
+    return sockaddr_conv_of(&sa);
+}

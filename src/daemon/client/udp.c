@@ -164,12 +164,8 @@ udp_stop(struct udp_desk *desk)
 static struct conn_addr
 place_addr(int fd)
 {
-    struct sockaddr_storage sa = { .ss_family = AF_UNSPEC };
-    socklen_t len = sizeof sa;
-    struct conn_addr a;
+    struct conn_addr a = sockaddr_conv_local(fd);
 
-    (void)getsockname(fd, (struct sockaddr *)&sa, &len);
-    a = sockaddr_conv_of(&sa);
     a.kind = a.kind == CONN_TCP6 ? CONN_UDP6 : CONN_UDP;
     return a;
 }

@@ -75,13 +75,10 @@ alone_log(struct cluster_io *g)
 static void
 wake_at(struct cluster_io *g, usec_t at)
 {
-    struct ev_loop *ev = g->config.loop->ev;
     usec_t in = at - clock_now();
 
-    ev_timer_stop(ev, &g->wake);
-    ev_now_update(ev);
-    ev_timer_set(&g->wake, in > USEC_PER_MSEC ? (double)in / (double)USEC_PER_SEC : 0.001, 0.);
-    ev_timer_start(ev, &g->wake);
+    ev_now_update(g->config.loop->ev);
+    loop_set_timer(g->config.loop, &g->wake, in > USEC_PER_MSEC ? in : USEC_PER_MSEC);
 }
 
 /* Passes changed ring entries on to be persisted. */
@@ -191,9 +188,7 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
             log_line(LOG_LEVEL_INFO, "cluster: all nodes are stopping, no failover; they resume "
                      "with their data when all are back");
         }
-        ev_timer_set(&g->leaving,
-                     (double)cluster_io_scale(g, GOSSIP_LEAVE_WAIT) / (double)USEC_PER_SEC, 0.);
-        ev_timer_start(g->config.loop->ev, &g->leaving);
+        loop_set_timer(g->config.loop, &g->leaving, cluster_io_scale(g, GOSSIP_LEAVE_WAIT));
     }
     /* A witness waits for a cluster without limit, and its start must not. */
     if (g->was_behind) {

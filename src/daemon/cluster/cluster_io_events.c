@@ -78,8 +78,7 @@ void
 cluster_io_plan_sweep(struct cluster_io *g, size_t seed_count)
 {
     if (!g->has_met && seed_count > SEEDS_AT_ONCE && !ev_is_active(&g->sweep)) {
-        ev_timer_set(&g->sweep, (double)SWEEP_AFTER / (double)USEC_PER_SEC, 0.);
-        ev_timer_start(g->config.loop->ev, &g->sweep);
+        loop_set_timer(g->config.loop, &g->sweep, SWEEP_AFTER);
     }
 }
 

@@ -43,8 +43,7 @@ gossip_on_linked(void *arg, const struct channel *channel, const struct addr *fr
     struct cluster_io *g = arg;
     struct node *n = g->config.node;
     struct channel taken = *channel;
-    struct sockaddr_storage sa, own = { .ss_family = AF_UNSPEC };
-    socklen_t len = sizeof own;
+    struct sockaddr_storage sa;
     struct conn_addr peer, local;
     bool is_gateway = (h->features & CLUSTER_GATEWAY) != 0 || h->tenant != NULL;
     struct client_conn *c;
@@ -59,9 +58,8 @@ gossip_on_linked(void *arg, const struct channel *channel, const struct addr *fr
         gateway_keep_alive(g, taken.fd);
     }
     (void)sockaddr_of(from, &sa);
-    (void)getsockname(taken.fd, (struct sockaddr *)&own, &len);
     peer = sockaddr_conv_of(&sa);
-    local = sockaddr_conv_of(&own);
+    local = sockaddr_conv_local(taken.fd);
     c = client_new(n, &taken, h->purpose == PEER_DATA ? SESSION_PEER : SESSION_TRUSTED, &peer,
                    &local, g->config.loop->now);
     if (c == NULL) {

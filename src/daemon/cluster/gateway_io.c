@@ -207,13 +207,10 @@ clients_warn(struct gateway_io *g)
 static void
 wake_at(struct gateway_io *g, usec_t at)
 {
-    struct ev_loop *ev = g->config.loop->ev;
     usec_t in = (g->up_at != 0 && g->up_at < at ? g->up_at : at) - clock_now();
 
-    ev_timer_stop(ev, &g->wake);
-    ev_now_update(ev);
-    ev_timer_set(&g->wake, (double)(in > USEC_PER_MSEC ? in : USEC_PER_MSEC) / USEC_PER_SEC, 0.);
-    ev_timer_start(ev, &g->wake);
+    ev_now_update(g->config.loop->ev);
+    loop_set_timer(g->config.loop, &g->wake, in > USEC_PER_MSEC ? in : USEC_PER_MSEC);
 }
 
 static void

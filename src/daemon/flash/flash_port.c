@@ -150,8 +150,6 @@ flash_port_turn_end(struct flash_port *p)
     usec_t due = reads < writes ? reads : writes;
     if (due < p->timer_at) { /* a timer that is too early only costs an iteration */
         p->timer_at = due;
-        ev_timer_stop(loop->ev, &p->timer);
-        ev_timer_set(&p->timer, due > w->now ? (double)(due - w->now) / USEC_PER_SEC : 0., 0.);
-        ev_timer_start(loop->ev, &p->timer);
+        loop_set_timer(loop, &p->timer, due > w->now ? due - w->now : 0);
     }
 }

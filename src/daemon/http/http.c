@@ -220,11 +220,9 @@ http_is_local(struct MHD_Connection *connection)
     const union MHD_ConnectionInfo *fd =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
     struct conn_row row = { .peer = http_listener_from(connection) };
-    struct sockaddr_storage to = { .ss_family = AF_UNSPEC };
-    socklen_t len = sizeof to;
 
-    if (fd != NULL && getsockname(fd->connect_fd, (struct sockaddr *)&to, &len) == 0) {
-        row.local = sockaddr_conv_of(&to);
+    if (fd != NULL) {
+        row.local = sockaddr_conv_local(fd->connect_fd);
     }
     return conn_is_local(&row);
 }

@@ -38,12 +38,8 @@ http_listener_from(struct MHD_Connection *connection)
 static void
 peer_settle(int fd, struct sockaddr_storage *peer)
 {
-    struct sockaddr_storage to = { .ss_family = AF_UNSPEC };
-    socklen_t len = sizeof to;
-    struct conn_row row = { .peer = sockaddr_conv_of(peer) };
+    struct conn_row row = { .peer = sockaddr_conv_of(peer), .local = sockaddr_conv_local(fd) };
 
-    (void)getsockname(fd, (struct sockaddr *)&to, &len);
-    row.local = sockaddr_conv_of(&to);
     if (!conn_is_local(&row)) {
         return;
     }

@@ -549,9 +549,7 @@ links_arm(struct link_io *all, struct peers *p, usec_t now)
     if (all->timer_at != 0 && all->timer_at <= at) {
         return;
     }
-    ev_timer_stop(all->config.loop->ev, &all->timer);
-    ev_timer_set(&all->timer, (double)(at - now) / (double)USEC_PER_SEC, 0.);
-    ev_timer_start(all->config.loop->ev, &all->timer);
+    loop_set_timer(all->config.loop, &all->timer, at - now);
     all->timer_at = at;
 }
 

@@ -212,9 +212,7 @@ conn_step(struct query_conn *c)
         left = c->first->began - q->loop.now +
                (c->silent_until != 0 ? SILENT_TIMEOUT : MEMBER_REQUEST_TIMEOUT);
     }
-    ev_timer_stop(q->loop.ev, &c->timer);
-    ev_timer_set(&c->timer, (double)left / USEC_PER_SEC, 0.);
-    ev_timer_start(q->loop.ev, &c->timer);
+    loop_set_timer(&q->loop, &c->timer, left);
 }
 
 static void
