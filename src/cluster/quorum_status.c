@@ -87,9 +87,7 @@ quorum_status_is_voter(const struct view *v, node_id id)
 static const struct view_node *
 voter_at(const struct view *v, unsigned i)
 {
-    uint16_t at = view_find(v, v->quorum.ring.voter[i].id);
-
-    return at != VIEW_NO_NODE ? &v->node[at] : NULL;
+    return view_find_node(v, v->quorum.ring.voter[i].id);
 }
 
 bool

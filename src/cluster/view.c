@@ -8,8 +8,8 @@
 
 /* -- the nodes --------------------------------------------------------------------------------- */
 
-static int
-order_by_id(const void *a, const void *b)
+int
+view_order_nodes(const void *a, const void *b)
 {
     const struct view_node *p = a, *q = b;
 
@@ -270,10 +270,10 @@ view_next(const struct view *before, uint64_t number, node_id self,
         v->node[i].live_since = was_live ? before->node[at].live_since : members[i].since;
     }
     v->count = (uint16_t)count;
-    qsort(v->node, v->count, sizeof *v->node, order_by_id);
+    qsort(v->node, v->count, sizeof *v->node, view_order_nodes);
     nodes_add_unknown(v, ops);
     if (v->count > count) {
-        qsort(v->node, v->count, sizeof *v->node, order_by_id);
+        qsort(v->node, v->count, sizeof *v->node, view_order_nodes);
     }
     v->self = view_find(v, self);
     nodes_judge(v, ops);
@@ -369,6 +369,14 @@ view_find(const struct view *v, node_id id)
     return node_find(v, v->count, id);
 }
 
+const struct view_node *
+view_find_node(const struct view *v, node_id id)
+{
+    uint16_t at = v ? view_find(v, id) : VIEW_NO_NODE;
+
+    return at != VIEW_NO_NODE ? &v->node[at] : NULL;
+}
+
 /* -- keys -------------------------------------------------------------------------------------- */
 
 /* Returns a position's first serving owner, or VIEW_NO_NODE. */
@@ -432,10 +440,9 @@ view_primary_at(const struct view *v, uint32_t position)
 const char *
 view_name(const struct view *v, node_id id, char out[CLUSTER_NAME_MAX])
 {
-    uint16_t i = v ? view_find(v, id) : VIEW_NO_NODE;
+    const struct view_node *n = view_find_node(v, id);
 
-    return cluster_member_name(
-        i != VIEW_NO_NODE ? &v->node[i].info : &(struct member_info){ .id = id }, out);
+    return cluster_member_name(n ? &n->info : &(struct member_info){ .id = id }, out);
 }
 
 uint16_t

@@ -264,6 +264,10 @@ view_link_number(const struct view *v, unsigned worker)
 
 /* The index of a node, or VIEW_NO_NODE. */
 uint16_t view_find(const struct view *v, node_id id);
+/* Returns the node itself, or NULL.  v may be NULL. */
+const struct view_node *view_find_node(const struct view *v, node_id id);
+/* Orders two struct view_node by their IDs, for qsort(). */
+int view_order_nodes(const void *a, const void *b);
 /* Formats the name of a node as cluster_member_name() does, or its ID if v is NULL or lacks it. */
 const char *view_name(const struct view *v, node_id id, char out[CLUSTER_NAME_MAX]);
 

@@ -117,21 +117,13 @@ gateway_state_write(const struct view *v, uint16_t label, usec_t now, struct buf
 
 /* -- reading ----------------------------------------------------------------------------------- */
 
-static int
-order_by_id(const void *a, const void *b)
-{
-    const struct view_node *p = a, *q = b;
-
-    return (p->info.id > q->info.id) - (p->info.id < q->info.id);
-}
-
 /* Of two messages about one member, that of its end comes first. */
 static int
 order_by_id_and_state(const void *a, const void *b)
 {
     const struct view_node *p = a, *q = b;
 
-    return p->info.id != q->info.id ? order_by_id(a, b) : (int)q->state - (int)p->state;
+    return p->info.id != q->info.id ? view_order_nodes(a, b) : (int)q->state - (int)p->state;
 }
 
 struct view_node *
@@ -139,7 +131,7 @@ gateway_state_find(const struct gateway_state *s, node_id id)
 {
     struct view_node key = { .info.id = id };
 
-    return s->count > 0 ? bsearch(&key, s->node, s->count, sizeof key, order_by_id) : NULL;
+    return s->count > 0 ? bsearch(&key, s->node, s->count, sizeof key, view_order_nodes) : NULL;
 }
 
 /* Returns false if the message describes no member. A suspicion can stand for a member's info. */

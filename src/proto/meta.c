@@ -13,12 +13,6 @@
 #define RETURNED (META_BIT('O') | META_BIT('k') | META_BIT('s') | META_BIT('t') | META_BIT('c') | \
                   META_BIT('f') | META_BIT('l') | META_BIT('h'))
 
-static bool
-meta_has(const struct command *c, char letter)
-{
-    return (c->meta.has & META_BIT(letter)) != 0;
-}
-
 /* -- reading ----------------------------------------------------------------------------------- */
 
 bool
@@ -174,7 +168,8 @@ meta_flags(struct slice rest, struct command *c)
 static bool
 meta_mode_ok(const struct command *c)
 {
-    const char *modes = c->op != OP_META_SET ? "I+D-" : meta_has(c, 'E') ? "EAPRSV" : "EAPRS";
+    const char *sets = command_has_flag(c, 'E') ? "EAPRSV" : "EAPRS";
+    const char *modes = c->op != OP_META_SET ? "I+D-" : sets;
 
     return c->meta.mode != '\0' && strchr(modes, c->meta.mode) != NULL;
 }
@@ -189,7 +184,7 @@ meta_operands(struct slice rest, struct command *c)
     if (c->op == OP_META_ARITH && code != RPL_OK && code != RPL_META_MANY_FLAGS) {
         code = RPL_META_ARITH_FLAG;
     }
-    if (code == RPL_OK && meta_has(c, 'M')) {
+    if (code == RPL_OK && command_has_flag(c, 'M')) {
         if (c->op == OP_META_SET && !meta_mode_ok(c)) {
             return RPL_META_SET_MODE;
         }
@@ -268,9 +263,9 @@ meta_parse(struct slice rest, struct command *ret)
         ret->delta = 1;
     }
     code = meta_read(rest, ret);
-    ret->quiet = meta_has(ret, 'q');
+    ret->quiet = command_has_flag(ret, 'q');
     ret->exptime = ret->meta.has & META_RESTORE ? ret->exptime : ret->meta.ttl;
-    ret->has_exptime = meta_has(ret, 'T');
+    ret->has_exptime = command_has_flag(ret, 'T');
     if (code != RPL_OK) {
         ret->op = OP_ERROR;
         ret->error = code;
@@ -437,7 +432,7 @@ meta_write_head(const struct command *c, const struct reply *r, char *out)
     if (c->quiet && meta_hides(c, r->code)) {
         return 0;
     }
-    if (r->code == RPL_NUMBER && !meta_has(c, 'v')) {
+    if (r->code == RPL_NUMBER && !command_has_flag(c, 'v')) {
         word = "HD";
     }
     p = emit_bytes(p, word, 2);

@@ -129,3 +129,17 @@ struct command {
     struct meta_args meta;
     char            key_room[KEY_MAX]; /* a decoded base64 key, or a shortened one */
 };
+
+/* True if a meta command has the flag. */
+static inline bool
+command_has_flag(const struct command *c, char letter)
+{
+    return (c->meta.has & META_BIT(letter)) != 0;
+}
+
+/* True for each key of a text multiget except the last. */
+static inline bool
+command_has_more_keys(const struct command *c)
+{
+    return !c->last && c->protocol == PROTO_TEXT && op_has(c->op, CMD_MULTIGET);
+}

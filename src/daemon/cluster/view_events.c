@@ -1,14 +1,6 @@
 #include "daemon/cluster/view_events.h"
 #include "node/stats/watch.h"
 
-static const struct view_node *
-member_find(const struct view *v, node_id id)
-{
-    uint16_t at = view_find(v, id);
-
-    return at != VIEW_NO_NODE ? &v->node[at] : NULL;
-}
-
 static const char *
 place_of(const struct view_node *m)
 {
@@ -57,10 +49,10 @@ view_events_tell(struct node *n, const struct view *next, usec_t now)
         return;
     }
     for (const struct view_node *m = next->node; m < next->node + next->count; m++) {
-        member_tell(&from, &m->info, member_find(before, m->info.id), m);
+        member_tell(&from, &m->info, view_find_node(before, m->info.id), m);
     }
     for (const struct view_node *m = before->node; m < before->node + before->count; m++) {
-        if (!member_find(next, m->info.id)) {
+        if (!view_find_node(next, m->info.id)) {
             member_tell(&from, &m->info, m, NULL);
         }
     }

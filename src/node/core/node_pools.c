@@ -6,8 +6,8 @@
 
 #include <stdlib.h>
 
-static uint64_t
-workers_sum(const struct node *n, unsigned id, enum pool_count which)
+uint64_t
+node_pools_sum(const struct node *n, unsigned id, enum pool_count which)
 {
     uint64_t sum = 0;
 
@@ -20,7 +20,7 @@ workers_sum(const struct node *n, unsigned id, enum pool_count which)
 uint64_t
 node_pools_count(const struct node *n, unsigned id, enum pool_count which)
 {
-    uint64_t base = pool_counts_get(n->pools.base, id, which), sum = workers_sum(n, id, which);
+    uint64_t base = pool_counts_get(n->pools.base, id, which), sum = node_pools_sum(n, id, which);
 
     return sum > base ? sum - base : 0;
 }
@@ -29,7 +29,7 @@ static void
 id_reset(struct node *n, unsigned id)
 {
     for (enum pool_count i = 0; i < POOL_COUNTS; i++) {
-        n->pools.base->of[i][id] = workers_sum(n, id, i);
+        n->pools.base->of[i][id] = node_pools_sum(n, id, i);
     }
 }
 

@@ -26,6 +26,8 @@ MUST_CHECK bool node_pools_adopt_locked(struct node *n, const struct cluster_con
 MUST_CHECK bool node_pools_ask_locked(struct node *n, const struct cluster_config *values);
 void node_pools_fini(struct node *n);
 
+/* Returns a count of all workers since the start. Any thread. */
+uint64_t node_pools_sum(const struct node *n, unsigned id, enum pool_count which);
 /* Returns a count of all workers since the pool exists. Any thread. */
 uint64_t node_pools_count(const struct node *n, unsigned id, enum pool_count which);
 /* Sets all counts to 0. Any thread. */

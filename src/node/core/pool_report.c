@@ -15,11 +15,8 @@ name_hash(const struct pool *pool)
 static uint64_t
 growth_take(const struct node *n, struct pool_counts *reported, unsigned id, enum pool_count kind)
 {
-    uint64_t sum = 0, before = pool_counts_get(reported, id, kind);
+    uint64_t sum = node_pools_sum(n, id, kind), before = pool_counts_get(reported, id, kind);
 
-    for (unsigned i = 0; i < n->worker_count; i++) {
-        sum += pool_counts_get(n->workers[i]->pool_counts, id, kind);
-    }
     pool_counts_add_many(reported, id, kind, sum - before);
     return sum - before;
 }

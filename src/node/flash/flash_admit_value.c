@@ -18,12 +18,6 @@ struct value_wait {
     bool is_ahead; /* no command waits for it yet */
 };
 
-static bool
-meta_has(const struct command *c, char letter)
-{
-    return (c->meta.has & META_BIT(letter)) != 0;
-}
-
 /* "mg" with R changes the item only near its expiry.  Other reads take no lock here. */
 static bool
 recache_is_due(struct worker *w, const struct command *c)
@@ -68,12 +62,12 @@ command_needs_value(struct worker *w, const struct command *c)
     case OP_META_ARITH:
         return true;
     case OP_META_GET:
-        return meta_has(c, 'T') ? meta_has(c, 'R') || replicas_need_value(w, c)
-                                : meta_has(c, 'R') && recache_is_due(w, c);
+        return command_has_flag(c, 'T') ? command_has_flag(c, 'R') || replicas_need_value(w, c)
+                                        : command_has_flag(c, 'R') && recache_is_due(w, c);
     case OP_META_SET:
         return c->meta.mode == 'A' || c->meta.mode == 'P';
     case OP_META_DELETE:
-        return meta_has(c, 'I');
+        return command_has_flag(c, 'I');
     default:
         return c->protocol == PROTO_RESP && op_has(c->op, CMD_VALUE) &&
                (c->opaque & RESP_RETURN) != 0;

@@ -62,8 +62,7 @@ forward_fail_reply(struct client *d, struct replyq_segment *slot, const struct c
     if (settings_is_gateway(d->worker->node->settings)) {
         outcomes_note_failure(d, c, r.code == RPL_MISS);
     }
-    if (c->protocol == PROTO_TEXT && op_has(c->op, CMD_MULTIGET) && !c->last &&
-        r.code != RPL_MISS) {
+    if (command_has_more_keys(c) && r.code != RPL_MISS) {
         d->line_failed = true; /* a multiget reports the error once, at its end */
         replyq_fill(&d->out, slot, NULL, 0);
     } else {

@@ -13,16 +13,6 @@
 #define REPORT_EVERY USEC_PER_SEC
 #define REROUTE_TIME (2 * USEC_PER_SEC) /* for a dial, after a connection is given up */
 
-/* Returns NULL if the view lacks the node. */
-static const struct view_node *
-member_find(const struct peers *p, node_id id)
-{
-    const struct view *v = p->worker->view;
-    uint16_t at = v ? view_find(v, id) : VIEW_NO_NODE;
-
-    return at != VIEW_NO_NODE ? &v->node[at] : NULL;
-}
-
 static bool
 member_knows_relays(const struct view_node *n)
 {
@@ -86,7 +76,7 @@ relay_witness(const struct link *l, usec_t now)
     const struct peers *p = l->peers;
     const struct view *v = p->worker->view;
     bool is_remote = v->self != VIEW_NO_NODE &&
-                     strcmp(member_find(p, l->node)->info.zone, v->node[v->self].info.zone) != 0;
+                     strcmp(view_find_node(v, l->node)->info.zone, v->node[v->self].info.zone) != 0;
 
     for (unsigned i = 0; is_remote && i < p->at_count; i++) {
         if (v->node[i].state == MEMBER_ALIVE && cluster_member_is_witness(&v->node[i].info) &&
@@ -102,7 +92,7 @@ relay_witness(const struct link *l, usec_t now)
 static bool
 dial_may_relay(const struct link *l, usec_t now)
 {
-    const struct view_node *n = member_find(l->peers, l->node);
+    const struct view_node *n = peers_node_of(l);
 
     return l->route.relays_tried < LINK_ROUTE_RELAYS && !l->route.has_tried_slow &&
            member_knows_relays(n) && (n->state < MEMBER_DEAD || view_node_is_unreachable(n)) &&
@@ -270,7 +260,7 @@ static void
 relayed_step(struct link *l, usec_t now)
 {
     struct link_route *r = &l->route;
-    const struct view_node *relay = member_find(l->peers, r->relay);
+    const struct view_node *relay = view_find_node(l->peers->worker->view, r->relay);
     unsigned needed = LINK_ROUTE_SERIES + (1u << r->relapses) +
                       (link_route_carries_values(l, now) ? PROBES_EXTRA : 0);
 
@@ -373,7 +363,7 @@ static void
 report_step(struct link *l, usec_t now)
 {
     struct link_route *r = &l->route;
-    const struct view_node *n = member_find(l->peers, l->node);
+    const struct view_node *n = peers_node_of(l);
     usec_t patience = patience_of(l->peers);
     bool is_silent;
 

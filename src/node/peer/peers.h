@@ -192,10 +192,7 @@ peers_at(const struct peers *p, uint16_t target)
 static inline const struct view_node *
 peers_node_of(const struct link *l)
 {
-    const struct view *v = l->peers->worker->view;
-    uint16_t at = v ? view_find(v, l->node) : VIEW_NO_NODE;
-
-    return at != VIEW_NO_NODE ? &v->node[at] : NULL;
+    return view_find_node(l->peers->worker->view, l->node);
 }
 
 /* True if that node is in the view, and has the capability. */

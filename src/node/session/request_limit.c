@@ -14,13 +14,6 @@ request_limit_init(struct worker *w)
     q->ignores_clock = q->is_exact && q->requests_max > w->replies_max;
 }
 
-/* True for each key of a text multiget except the last. */
-static bool
-has_more_keys(const struct command *c)
-{
-    return c->protocol == PROTO_TEXT && op_has(c->op, CMD_MULTIGET) && !c->last;
-}
-
 /* Returns the end of the first line, which the parser has found before. */
 static const char *
 line_end(struct slice in)
@@ -38,7 +31,7 @@ has_too_many_keys(const struct worker *w, unsigned i)
     const struct command *c = &w->batch[i];
     size_t keys = 1;
 
-    if (!has_more_keys(c) || w->marks[i].parser.text.in_keys ||
+    if (!command_has_more_keys(c) || w->marks[i].parser.text.in_keys ||
         w->marks[i].in.len / 2 <= w->replies_max) {
         return false;
     }
@@ -86,7 +79,7 @@ request_limit_count(const struct worker *w, unsigned n)
     unsigned count = n;
 
     for (unsigned i = 0; w->time_slice.is_exact && i < n; i++) {
-        count -= has_more_keys(&w->batch[i]);
+        count -= command_has_more_keys(&w->batch[i]);
     }
     return count;
 }

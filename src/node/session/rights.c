@@ -83,12 +83,6 @@ key_admit(const struct client *d, struct command *c, uint16_t *target)
     return key_rights_admit(d->tenant, c) || key_is_exempt(d, c, target);
 }
 
-static inline bool
-has_more_keys(const struct command *c)
-{
-    return !c->last && c->protocol == PROTO_TEXT && op_has(c->op, CMD_MULTIGET);
-}
-
 /* Returns the input after the line of a multiget, which is complete. */
 static struct slice
 line_skip(struct slice in)
@@ -130,7 +124,7 @@ command_admit(struct client *d, struct command *c, struct worker_mark *mark)
         return true;
     }
     return op_has(c->op, CMD_TENANT) && key_admit(d, c, &mark->target) &&
-           (!has_more_keys(c) || t->state != TENANT_NAMED ||
+           (!command_has_more_keys(c) || t->state != TENANT_NAMED ||
             line_admit(t, d->worker->key_prefix, c, mark));
 }
 
@@ -149,7 +143,7 @@ first_refuse(struct client *d)
 {
     struct command *c = &d->worker->batch[0];
     struct worker_mark *mark = &d->worker->marks[0];
-    bool ends_line = has_more_keys(c);
+    bool ends_line = command_has_more_keys(c);
 
     c->error = command_count(d, c);
     /* Libraries take an error in a binary multiget for its end, and then mix up the replies. */
@@ -202,7 +196,7 @@ rights_admit(struct client *d, unsigned n, bool *ret_is_cut)
     }
     /* Most commands are on one key that the tenant may write. */
     for (unsigned i = 0; i < n; i++, c++) {
-        if (!route_has_key(c) || !op_has(c->op, CMD_TENANT) || has_more_keys(c) ||
+        if (!route_has_key(c) || !op_has(c->op, CMD_TENANT) || command_has_more_keys(c) ||
             t->limit[0].as->right[pools_id_of(t->pools, c->key)] != POOL_RIGHT_WRITE) {
             return rest_admit(d, i, n, ret_is_cut);
         }
