@@ -348,7 +348,6 @@ bound_parse(const struct setting *row, const char *text)
                          : value_parse(row, text, SETTING_UNIT_ONE, &v);
 
     assert(e == ERR_OK);
-    (void)e;
     return v;
 }
 
@@ -617,7 +616,6 @@ settings_defaults(struct settings *s)
         err_t                 e = settings_set_row(s, row, row->def, SETTING_UNIT_ONE, NULL);
 
         assert(e == ERR_OK);
-        (void)e;
     }
     memset(s->given, 0, sizeof s->given);
     memset(s->chosen, 0, sizeof s->chosen);

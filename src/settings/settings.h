@@ -281,7 +281,7 @@ MUST_CHECK err_t settings_env(struct settings *s, char *const *environment, stru
 
 /* Checks constraints between settings.  Call at startup. */
 MUST_CHECK err_t settings_check(const struct settings *s, struct err_detail *d);
-/* Fails if a requested protection or service is unavailable.  Call at startup. */
+/* Fails unless the write levels are valid, and fit the pools.  Call at startup. */
 MUST_CHECK err_t settings_refuse(const struct settings *s, struct err_detail *d);
 /* Returns warning number which (from 0) about valid but dubious settings; NULL after the last. */
 const char *settings_warning(const struct settings *s, unsigned which);

@@ -96,7 +96,7 @@ error_keep(void *d, unsigned line, const char *what)
 }
 
 err_t
-settings_cluster_check(const struct settings *s, struct err_detail *d)
+settings_refuse(const struct settings *s, struct err_detail *d)
 {
     err_t e = write_level_check(s->cluster.write_levels, d);
 

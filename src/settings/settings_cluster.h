@@ -20,5 +20,3 @@ void settings_cluster_put(struct settings *s, const struct cluster_config *c);
  * must outlive their readers. */
 void settings_cluster_publish(struct settings *s, const struct cluster_config *c,
                               const char *levels, const struct pools *pools);
-/* Part of settings_refuse(): the levels are valid, and fit the pools. */
-MUST_CHECK err_t settings_cluster_check(const struct settings *s, struct err_detail *d);

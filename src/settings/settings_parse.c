@@ -10,7 +10,6 @@
 #include "base/num.h"
 #include "encoding/uri.h"
 #include "settings/memcached_errors.h"
-#include "settings/settings_cluster.h"
 
 #define NAME_MAX_BYTES 64 /* of a setting's name, NUL included */
 #define ENV_PREFIX     "MAGPIE_"
@@ -454,8 +453,10 @@ disk_check(const struct settings *s, struct err_detail *d)
 
 /* Checks the settings for node certificates. */
 static err_t
-peers_check(const struct settings_cluster *s, struct err_detail *d)
+peers_check(const struct settings *all, struct err_detail *d)
 {
+    const struct settings_cluster *s = &all->cluster;
+
     if (s->peer_cert[0] == '\0') {
         return s->peer_key[0] == '\0' && s->peer_ca[0] == '\0'
                    ? ERR_OK
@@ -502,34 +503,15 @@ seeds_check(const struct settings *s, struct err_detail *d)
 err_t
 settings_check(const struct settings *s, struct err_detail *d)
 {
-    err_t e = store_check(s, d);
+    static err_t (*const checks[])(const struct settings *s, struct err_detail *d) = {
+        store_check, empty_options_check,  settings_memory_check, net_check,
+        disk_check,  settings_flash_check, settings_check_ports,  peers_check,
+        seeds_check, login_options_check,
+    };
+    err_t e = ERR_OK;
 
-    if (!e) {
-        e = empty_options_check(s, d);
-    }
-    if (!e) {
-        e = settings_memory_check(s, d);
-    }
-    if (!e) {
-        e = net_check(s, d);
-    }
-    if (!e) {
-        e = disk_check(s, d);
-    }
-    if (!e) {
-        e = settings_flash_check(s, d);
-    }
-    if (!e) {
-        e = settings_check_ports(s, d);
-    }
-    if (!e) {
-        e = peers_check(&s->cluster, d);
-    }
-    if (!e) {
-        e = seeds_check(s, d);
-    }
-    if (!e) {
-        e = login_options_check(s, d);
+    for (size_t i = 0; !e && i < sizeof checks / sizeof *checks; i++) {
+        e = checks[i](s, d);
     }
     if (!e && s->auth.tenant[0] != '\0' && !settings_is_gateway(s)) {
         e = err_set(d, ERR_INVALID, "tenant is only for a gateway (weight=0)");
@@ -537,10 +519,4 @@ settings_check(const struct settings *s, struct err_detail *d)
     e = e ? e : login_names_check_list(s->auth.operators, d);
     e = e ? e : key_prefix_check(s, d);
     return e ? e : settings_check_tls(s, d);
-}
-
-err_t
-settings_refuse(const struct settings *s, struct err_detail *d)
-{
-    return settings_cluster_check(s, d);
 }

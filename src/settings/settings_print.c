@@ -110,7 +110,7 @@ choice_word(const struct setting *row, int64_t index)
 static int
 scaled_print(int64_t value, enum setting_type type, char *out, size_t size)
 {
-    static const struct {
+    static const struct unit {
         const char *suffix;
         int64_t     factor;
     } bytes[] = { { "t", INT64_C(1) << 40 },
@@ -121,22 +121,15 @@ scaled_print(int64_t value, enum setting_type type, char *out, size_t size)
       times[] = { { "d", 86400 * USEC_PER_SEC }, { "h", 3600 * USEC_PER_SEC },
                   { "m", 60 * USEC_PER_SEC },    { "s", USEC_PER_SEC },
                   { "ms", USEC_PER_MSEC },       { "us", 1 } };
-    size_t i = 0;
+    const struct unit *unit = type == SETTING_TYPE_BYTES ? bytes : times;
 
     if (value == 0) {
         return snprintf(out, size, "0");
     }
-    if (type == SETTING_TYPE_BYTES) {
-        while (value % bytes[i].factor != 0) {
-            i++;
-        }
-        return snprintf(out, size, "%lld%s", (long long)(value / bytes[i].factor),
-                        bytes[i].suffix);
+    while (value % unit->factor != 0) {
+        unit++;
     }
-    while (value % times[i].factor != 0) {
-        i++;
-    }
-    return snprintf(out, size, "%lld%s", (long long)(value / times[i].factor), times[i].suffix);
+    return snprintf(out, size, "%lld%s", (long long)(value / unit->factor), unit->suffix);
 }
 
 static size_t

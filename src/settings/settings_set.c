@@ -199,62 +199,40 @@ static const struct {
     { "proxy_memprofile", WORD_IGNORED, WORD_ALONE },
 };
 
-struct name_value {
-    const char *name;
-    const char *value;
-};
-
-/* Settings that an option implies; NULL-terminated. */
-static const struct name_value no_modern_means[] = {
-    { "no_modern", "yes" },      { "slab_reassign", "no" },  { "slab_automove", "0" },
-    { "lru_segmented", "no" },   { "lru_crawler", "no" },    { "lru_maintainer", "no" },
-    { "maxconns_fast", "no" },   { "slab_chunk_max", "1m" }, { "hash_algorithm", "jenkins" },
-    { NULL, NULL },
-};
-static const struct name_value no_chunked_items_means[] = {
-    { "slab_chunk_max", "1m" },
-    { NULL, NULL },
-};
-static const struct name_value lru_maintainer_means[] = {
-    { "lru_segmented", "yes" },
-    { NULL, NULL },
-};
-static const struct name_value no_lru_maintainer_means[] = {
-    { "lru_segmented", "no" },
-    { NULL, NULL },
-};
-static const struct name_value temporary_ttl_means[] = {
-    { "temp_lru", "yes" },
-    { NULL, NULL },
-};
-
+/* Settings that an option implies. */
 static const struct {
-    const char              *word;
-    const struct name_value *means;
-} word_meanings[] = {
-    { "no_modern", no_modern_means },
-    { "no_chunked_items", no_chunked_items_means },
-    { "lru_maintainer", lru_maintainer_means },
-    { "no_lru_maintainer", no_lru_maintainer_means },
-    { "temporary_ttl", temporary_ttl_means },
+    const char *word, *name, *value;
+} implied[] = {
+    { "no_modern", "no_modern", "yes" },
+    { "no_modern", "slab_reassign", "no" },
+    { "no_modern", "slab_automove", "0" },
+    { "no_modern", "lru_segmented", "no" },
+    { "no_modern", "lru_crawler", "no" },
+    { "no_modern", "lru_maintainer", "no" },
+    { "no_modern", "maxconns_fast", "no" },
+    { "no_modern", "slab_chunk_max", "1m" },
+    { "no_modern", "hash_algorithm", "jenkins" },
+    { "no_chunked_items", "slab_chunk_max", "1m" },
+    { "lru_maintainer", "lru_segmented", "yes" },
+    { "no_lru_maintainer", "lru_segmented", "no" },
+    { "temporary_ttl", "temp_lru", "yes" },
 };
 
 /* Applies the settings that an option implies.  False if there are none. */
 static bool
 word_spread(struct settings *s, struct slice word)
 {
-    for (size_t i = 0; i < sizeof word_meanings / sizeof *word_meanings; i++) {
-        if (slice_is(word, word_meanings[i].word)) {
-            for (const struct name_value *m = word_meanings[i].means; m->name != NULL; m++) {
-                err_t e = settings_set(s, m->name, m->value, NULL);
+    bool found = false;
 
-                assert(e == ERR_OK);
-                (void)e;
-            }
-            return true;
+    for (size_t i = 0; i < sizeof implied / sizeof *implied; i++) {
+        if (slice_is(word, implied[i].word)) {
+            err_t e = settings_set(s, implied[i].name, implied[i].value, NULL);
+
+            assert(e == ERR_OK);
+            found = true;
         }
     }
-    return false;
+    return found;
 }
 
 /* A setting that "word" turns on and "no_word" off, without a value. */
