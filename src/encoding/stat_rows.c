@@ -31,17 +31,23 @@ stat_rows_next(struct slice *rest, struct slice *ret_name, struct slice *ret_val
     return true;
 }
 
+bool
+stat_rows_seek(struct slice *rest, const char *name, struct slice *ret_value)
+{
+    for (struct slice found; stat_rows_next(rest, &found, ret_value);) {
+        if (slice_is(found, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 struct slice
 stat_rows_find(struct slice rows, const char *name)
 {
-    struct slice found, value;
+    struct slice value;
 
-    while (stat_rows_next(&rows, &found, &value)) {
-        if (slice_is(found, name)) {
-            return value;
-        }
-    }
-    return SLICE("");
+    return stat_rows_seek(&rows, name, &value) ? value : SLICE("");
 }
 
 struct slice

@@ -9,6 +9,8 @@
 
 /* Takes the next row off *rest.  False at the first line that is not a row. */
 bool stat_rows_next(struct slice *rest, struct slice *ret_name, struct slice *ret_value);
+/* The same for the next row with this name. */
+bool stat_rows_seek(struct slice *rest, const char *name, struct slice *ret_value);
 /* Returns the value of a row, or an empty slice if there is no such row. */
 struct slice stat_rows_find(struct slice rows, const char *name);
 /* The same for the row "<id>:<name>". */

@@ -12,9 +12,7 @@
 err_t
 app_sum_ask(struct text_client *l, struct buf *ret, struct err_detail *d)
 {
-    err_t e = stat_query_ask(l, "stats apps", ret, d);
-
-    return e == ERR_UNKNOWN || e == ERR_DENIED ? ERR_OK : e;
+    return stat_query_try(l, "stats apps", ret, d);
 }
 
 /* Merges a delay into the list, which has one struct app_sum_delay for each name. */

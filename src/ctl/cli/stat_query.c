@@ -24,6 +24,14 @@ stat_query_ask(struct text_client *l, const char *line, struct buf *ret, struct 
 }
 
 err_t
+stat_query_try(struct text_client *l, const char *line, struct buf *ret, struct err_detail *d)
+{
+    err_t e = stat_query_ask(l, line, ret, d);
+
+    return e == ERR_UNKNOWN || e == ERR_DENIED ? ERR_OK : e;
+}
+
+err_t
 stat_query_read(struct text_client *l, const char *line, struct buf *ret, struct err_detail *d)
 {
     usec_t until = clock_now() + ANSWER_TIMEOUTS * l->timeout;

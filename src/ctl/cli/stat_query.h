@@ -14,6 +14,9 @@
  * not supported. ERR_DENIED: another error reply. */
 MUST_CHECK err_t stat_query_ask(struct text_client *l, const char *line, struct buf *ret,
                                 struct err_detail *d);
+/* The same, but those two are no errors. */
+MUST_CHECK err_t stat_query_try(struct text_client *l, const char *line, struct buf *ret,
+                                struct err_detail *d);
 /* Reads the answer to a line that was sent already. */
 MUST_CHECK err_t stat_query_read(struct text_client *l, const char *line, struct buf *ret,
                                  struct err_detail *d);

@@ -33,9 +33,7 @@ cmd_cluster_rows(struct text_client *l, struct buf *ret, struct err_detail *d)
 err_t
 cmd_cluster_self(struct text_client *l, struct buf *ret, struct err_detail *d)
 {
-    err_t e = stat_query_ask(l, "stats node", ret, d);
-
-    return e == ERR_UNKNOWN || e == ERR_DENIED ? ERR_OK : e;
+    return stat_query_try(l, "stats node", ret, d);
 }
 
 err_t
@@ -367,9 +365,8 @@ cmd_cluster_ring(struct subcommand_call *c, enum subcommand_exit *ret, struct er
         e = cmd_cluster_refuse(d);
     }
     if (!e) {
-        e = stat_query_ask(&c->link, "cluster ring", &ranges, d);
         /* Ranges are optional, and ketama placement has none. */
-        e = e == ERR_UNKNOWN || e == ERR_DENIED ? ERR_OK : e;
+        e = stat_query_try(&c->link, "cluster ring", &ranges, d);
     }
     e = e ? e : cmd_cluster_rows(&c->link, &cluster, d);
     if (state_text_is_shown(is_json)) {

@@ -154,20 +154,6 @@ behind_text(const struct ring *r, char out[BEHIND_MAX])
     return out;
 }
 
-/* Takes the value of the next row with this name. */
-static bool
-row_next(struct slice *rest, const char *wanted, struct slice *ret)
-{
-    struct slice name;
-
-    while (stat_rows_next(rest, &name, ret)) {
-        if (slice_is(name, wanted)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static err_t
 list_say(const struct text_table *t, const struct ring *ring, struct slice rows,
          struct err_detail *d)
@@ -179,7 +165,7 @@ list_say(const struct text_table *t, const struct ring *ring, struct slice rows,
     text_table_json(&s.json, "keys", t);
     json_put_int(&s.json, "behind", (int64_t)ring->behind);
     json_open(&s.json, "unsaved", '[');
-    while (row_next(&rows, "unsaved", &node)) {
+    while (stat_rows_seek(&rows, "unsaved", &node)) {
         json_put_string(&s.json, NULL, node);
     }
     json_close(&s.json, ']');
@@ -198,7 +184,7 @@ list_print(const struct text_table *t, const struct ring *ring, struct slice row
     if (ring->behind > 0) {
         puts(behind_text(ring, text));
     }
-    while (row_next(&rows, "unsaved", &node)) {
+    while (stat_rows_seek(&rows, "unsaved", &node)) {
         printf("%.*s cannot write its key file and will lose new keys at a restart; see its "
                "log\n", (int)node.len, node.ptr);
     }
@@ -315,13 +301,13 @@ removal_check(struct subcommand_call *c, struct err_detail *d)
     err_t e = stat_query_ask(&c->link, "cluster keys list", &rows, d);
     struct slice rest = stat_query_of(&rows), node;
 
-    if (!e && row_next(&rest, "unsaved", &node)) {
+    if (!e && stat_rows_seek(&rest, "unsaved", &node)) {
         e = err_set(d, ERR_DENIED,
                     "%.*s cannot write its key file; the old keys stay so that it can restart. Fix "
                     "the cause in its log, then rotate again",
                     (int)node.len, node.ptr);
     }
-    for (rest = stat_query_of(&rows); !e && row_next(&rest, "skipped", &node);) {
+    for (rest = stat_query_of(&rows); !e && stat_rows_seek(&rest, "skipped", &node);) {
         fprintf(stderr, "magpiectl: gateway %.*s is left behind; derive its tenant's file again\n",
                 (int)node.len, node.ptr);
     }

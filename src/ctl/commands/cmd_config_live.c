@@ -119,16 +119,11 @@ member_source(const struct member_reply *one, const struct setting *row)
 static bool
 member_asks(const struct member_reply *one, const struct setting *row, struct slice *ret)
 {
-    struct slice rest = stat_query_of(&one->second), name;
+    struct slice rest = stat_query_of(&one->second);
     char wanted[80];
 
     snprintf(wanted, sizeof wanted, "%s:asks", row->name);
-    while (settings_cluster_has(row) && stat_rows_next(&rest, &name, ret)) {
-        if (slice_is(name, wanted)) {
-            return true;
-        }
-    }
-    return false;
+    return settings_cluster_has(row) && stat_rows_seek(&rest, wanted, ret);
 }
 
 /* Returns the set of the cluster's settings that are wanted, and for which that holds. */

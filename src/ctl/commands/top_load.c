@@ -62,9 +62,9 @@ top_load_ask(struct text_client *l, struct buf *ret, struct err_detail *d)
     static const char *const lists[] = { "stats clients", "stats hotkeys", "stats slow" };
 
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
-        err_t e = stat_query_ask(l, lists[i], ret, d);
+        err_t e = stat_query_try(l, lists[i], ret, d);
 
-        if (e && e != ERR_UNKNOWN && e != ERR_DENIED) {
+        if (e) {
             return e;
         }
         /* Each list numbers its entries from 0. */
