@@ -153,7 +153,7 @@ struct node {
     struct metrics        flash_metrics; /* of the thread that writes to flash */
     struct metrics_sum    baseline;   /* of "stats reset"; under baseline_lock */
     struct metrics_sum    forwarded_baseline; /* the same of worker.forwarded */
-    _Atomic int           baseline_lock;
+    struct spin           baseline_lock;
     struct latency       *latency_base; /* the same for latency.h, or NULL; under latency_lock */
     struct spin           latency_lock;
     _Atomic(struct view *) view;      /* NULL: standalone. See worker_turn() */

@@ -145,40 +145,25 @@ sink_finish(struct stats_sink *s, struct reply *r)
 
 /* -- baseline ---------------------------------------------------------------------------------- */
 
-static void
-baseline_lock(struct node *n)
-{
-    for (unsigned round = 0;
-         atomic_exchange_explicit(&n->baseline_lock, 1, memory_order_acquire) != 0; round++) {
-        spin_pause(round);
-    }
-}
-
-static void
-baseline_unlock(struct node *n)
-{
-    atomic_store_explicit(&n->baseline_lock, 0, memory_order_release);
-}
-
 void
 stats_counts(struct node *n, struct metrics_sum *ret)
 {
     node_metrics(n, ret);
-    baseline_lock(n);
+    spin_lock(&n->baseline_lock);
     for (int id = 0; id < METRICS; id++) {
         ret->value[id] = metrics_since(ret, &n->baseline, (enum metric)id);
     }
-    baseline_unlock(n);
+    spin_unlock(&n->baseline_lock);
 }
 
 void
 stats_counts_show(const struct worker *w, struct metrics_sum *counts, size_t *limit)
 {
-    baseline_lock(w->node);
+    spin_lock(&w->node->baseline_lock);
     for (int id = 0; id < METRICS; id++) {
         counts->value[id] -= w->node->forwarded_baseline.value[id];
     }
-    baseline_unlock(w->node);
+    spin_unlock(&w->node->baseline_lock);
     totals_show(w, counts, limit);
 }
 
@@ -188,10 +173,10 @@ stats_reset(struct node *n)
     struct metrics_sum now;
 
     node_metrics(n, &now);
-    baseline_lock(n);
+    spin_lock(&n->baseline_lock);
     n->baseline = now;
     totals_forwarded(n, &n->forwarded_baseline);
-    baseline_unlock(n);
+    spin_unlock(&n->baseline_lock);
     latency_reset(n);
     node_pools_reset(n);
     store_reset_stats(n->store);
