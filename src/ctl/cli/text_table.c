@@ -3,6 +3,7 @@
 #include "encoding/duration.h"
 #include "encoding/stat_json.h"
 #include <libsmartcols/libsmartcols.h>
+#include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,6 +32,16 @@ text_table_addf(struct text_table *t, const char *fmt, ...)
     vsnprintf(cell, sizeof cell, fmt, args);
     va_end(args);
     text_table_add(t, slice_of(cell, strlen(cell)));
+}
+
+void
+text_table_add_real(struct text_table *t, double value, int decimals)
+{
+    if (isnan(value)) {
+        text_table_add(t, SLICE(""));
+    } else {
+        text_table_addf(t, "%.*f", decimals, value);
+    }
 }
 
 static int

@@ -45,6 +45,8 @@ struct text_table {
 /* Appends a cell, row by row. */
 void text_table_add(struct text_table *t, struct slice cell);
 PRINTF(2, 3) void text_table_addf(struct text_table *t, const char *fmt, ...);
+/* Leaves the cell empty for NAN. */
+void text_table_add_real(struct text_table *t, double value, int decimals);
 /* Sorts the rows by their first cell, in natural order. */
 void text_table_sort(struct text_table *t);
 void text_table_free(struct text_table *t);

@@ -35,21 +35,10 @@ static const struct text_table_column largest_columns[] = {
     { "VALUE", .kind = TEXT_TABLE_BYTES },
 };
 
-/* Leaves the cell empty for NAN. */
-static void
-cell_add(struct text_table *t, double value, int decimals)
-{
-    if (isnan(value)) {
-        text_table_add(t, SLICE(""));
-    } else {
-        text_table_addf(t, "%.*f", decimals, value);
-    }
-}
-
 static void
 cell_add_rate(struct text_table *t, double rate)
 {
-    cell_add(t, rate, rate >= 0.05 && rate < 9.95);
+    text_table_add_real(t, rate, rate >= 0.05 && rate < 9.95);
 }
 
 static void
@@ -65,17 +54,18 @@ static void
 row_add(struct text_table *t, const struct prefix_report *r, const struct prefix_tree_node *row)
 {
     cell_add_key(t, slice_of(row->text, row->len));
-    cell_add(t, row->own[PREFIX_KEYS], 0);
-    cell_add(t, row->own[PREFIX_BYTES], 0);
-    cell_add(t, row->own[PREFIX_MEMORY], 0);
-    cell_add(t, r->memory > 0 ? row->own[PREFIX_MEMORY] / r->memory : 0, 4);
-    cell_add(t, row->own[PREFIX_FLASH], 0);
+    text_table_add_real(t, row->own[PREFIX_KEYS], 0);
+    text_table_add_real(t, row->own[PREFIX_BYTES], 0);
+    text_table_add_real(t, row->own[PREFIX_MEMORY], 0);
+    text_table_add_real(t, r->memory > 0 ? row->own[PREFIX_MEMORY] / r->memory : 0, 4);
+    text_table_add_real(t, row->own[PREFIX_FLASH], 0);
     cell_add_rate(t, row->own[PREFIX_READS]);
-    cell_add(t, prefix_report_hit_ratio(row), 4);
+    text_table_add_real(t, prefix_report_hit_ratio(row), 4);
     cell_add_rate(t, row->own[PREFIX_WRITES]);
     cell_add_rate(t, row->own[PREFIX_EVICTIONS]);
-    cell_add(t, prefix_report_no_ttl(row), 4);
-    cell_add(t, row->largest_size[0] > 0 ? (double)row->largest_size[0] : (double)NAN, 0);
+    text_table_add_real(t, prefix_report_no_ttl(row), 4);
+    text_table_add_real(t, row->largest_size[0] > 0 ? (double)row->largest_size[0] : (double)NAN,
+                        0);
 }
 
 /* Adds the largest key of each of the first prefixes. */
@@ -85,7 +75,7 @@ largest_add(struct text_table *t, const struct prefix_report *r)
     for (unsigned i = 0; i < r->rows && i < LARGEST_SHOWN; i++) {
         if (r->row[i]->largest_size[0] > 0) {
             cell_add_key(t, prefix_report_largest(r, r->row[i], 0));
-            cell_add(t, r->row[i]->largest_size[0], 0);
+            text_table_add_real(t, r->row[i]->largest_size[0], 0);
         }
     }
 }

@@ -16,6 +16,7 @@
 #include "ctl/commands/commands.h"
 #include "ctl/commands/top_load.h"
 #include "types/cluster.h"
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -217,6 +218,8 @@ place_add(struct text_table *t, const struct place *p)
 {
     const struct stat_sample *a = &p->before, *b = &p->now;
     double gets = stat_sample_rate(a, b, a->gets, b->gets), p99 = stat_sample_quantile(a, b, 0.99);
+    double hits = stat_sample_rate(a, b, a->hits, b->hits);
+    double commands = stat_sample_rate(a, b, a->commands, b->commands);
 
     text_table_add(t, slice_of(p->name, strlen(p->name)));
     text_table_add(t, slice_of(p->client, strlen(p->client)));
@@ -227,21 +230,9 @@ place_add(struct text_table *t, const struct place *p)
         }
         return;
     }
-    if (a->when == 0) {
-        text_table_add(t, SLICE(""));
-    } else {
-        text_table_addf(t, "%.0f", stat_sample_rate(a, b, a->commands, b->commands));
-    }
-    if (a->when == 0 || gets == 0) {
-        text_table_add(t, SLICE(""));
-    } else {
-        text_table_addf(t, "%.4f", stat_sample_rate(a, b, a->hits, b->hits) / gets);
-    }
-    if (a->when == 0 || p99 < 0) {
-        text_table_add(t, SLICE(""));
-    } else {
-        text_table_addf(t, "%.0f", p99);
-    }
+    text_table_add_real(t, a->when == 0 ? (double)NAN : commands, 0);
+    text_table_add_real(t, a->when == 0 || gets == 0 ? (double)NAN : hits / gets, 4);
+    text_table_add_real(t, a->when == 0 || p99 < 0 ? (double)NAN : p99, 0);
     text_table_addf(t, "%llu", (unsigned long long)b->items);
     text_table_addf(t, "%llu", (unsigned long long)b->bytes);
     text_table_addf(t, "%.4f",
