@@ -1,6 +1,7 @@
 #include "daemon/peer/cluster_conn.h"
 #include "crypto/secret.h"
 #include "daemon/peer/peer_auth.h"
+#include "proto/gossip_bytes.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -140,7 +141,6 @@ cluster_conn_add_state(struct cluster_conn *k, struct slice request)
 {
     const struct cluster_conns *t = k->all;
     size_t at = k->out.len;
-    uint32_t len;
 
     if (!buf_add(&k->out, "\0\0\0\0", LENGTH_BYTES) ||
         !(k->hello.tenant != NULL
@@ -148,10 +148,7 @@ cluster_conn_add_state(struct cluster_conn *k, struct slice request)
               : t->ops->state(t->arg, k->calls, k->channel.tls != NULL, &k->addr, &k->out))) {
         return false;
     }
-    len = (uint32_t)(k->out.len - at - LENGTH_BYTES);
-    for (unsigned i = 0; i < LENGTH_BYTES; i++) {
-        k->out.ptr[at + i] = (char)(len >> 8 * i);
-    }
+    (void)put(k->out.ptr + at, k->out.len - at - LENGTH_BYTES, LENGTH_BYTES);
     return true;
 }
 
@@ -159,12 +156,9 @@ cluster_conn_add_state(struct cluster_conn *k, struct slice request)
 static uint32_t
 state_length(const struct cluster_conn *k)
 {
-    uint32_t len = 0;
+    struct input in = { .rest = slice_of(k->in.ptr, k->in.len) };
 
-    for (unsigned i = 0; i < LENGTH_BYTES; i++) {
-        len |= (uint32_t)(unsigned char)k->in.ptr[i] << 8 * i;
-    }
-    return len;
+    return (uint32_t)get(&in, LENGTH_BYTES);
 }
 
 /* Gets the received state, or an empty slice if it is incomplete.  False if it is invalid. */
