@@ -88,7 +88,7 @@ result_print(const struct load_options *plan, const struct load_result *r)
         break;
     case LOAD_OPTIONS_OUTPUT_TEXT:
         report_print(plan, r);
-        return report_print_trouble(r);
+        break;
     }
     return r->errors + r->wrong == 0;
 }
@@ -182,7 +182,6 @@ bench_scale(int argc, char **argv)
 int
 main(int argc, char **argv)
 {
-    bool compares = argc > 1 && strcmp(argv[1], "compare") == 0;
     struct err_detail d = { .text = "" };
     struct load_options plan;
     int rest;
@@ -195,7 +194,7 @@ main(int argc, char **argv)
     if (argc > 1 && strcmp(argv[1], "scale") == 0) {
         return bench_scale(argc - 2, argv + 2);
     }
-    if (compares) {
+    if (argc > 1 && strcmp(argv[1], "compare") == 0) {
         return bench_compare(argc - 2, argv + 2);
     }
     if (load_options_parse(argc, argv, &plan, &rest, &d)) {

@@ -1,19 +1,22 @@
 #include "bench/compare/compare.h"
+#include "base/num.h"
 #include "bench/compare/compare_report.h"
 #include "bench/compare/compare_stats.h"
-#include "bench/compare/item_count.h"
 #include "bench/load/cpu_affinity.h"
 #include "bench/load/report.h"
+#include "net/client/text_client.h"
+#include "proto/login_request.h"
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
+#include <unistd.h>
 
 /* The servers are idle if together they use less than 5 % of a core during one window. */
 #define IDLE_WINDOW  (50 * USEC_PER_MSEC)
 #define IDLE_CPU     (IDLE_WINDOW / 20)
 #define IDLE_TIMEOUT (10 * USEC_PER_SEC)
+#define ITEMS_ROW    "STAT curr_items "
 #define END_TIMEOUT  USEC_PER_SEC /* wait for a server's exit after a lost connection */
 
 struct server {
@@ -26,7 +29,8 @@ struct compare {
     struct server                 servers[SERVER_PROCESS_MAX];
     struct compare_report_cores cores;
     struct compare_report         report;
-    struct load_result           *result; /* of the current measurement */
+    struct keyspace               keys;   /* of the current load */
+    struct load_result            result; /* of the current measurement */
     FILE                         *progress;
     bool                          restless; /* true once waiting for idle servers timed out */
 };
@@ -73,7 +77,6 @@ servers_cpu(struct compare *c, usec_t *ret)
 static bool
 servers_settle(struct compare *c)
 {
-    static const struct timespec window = { .tv_nsec = IDLE_WINDOW * 1000 };
     usec_t before, now;
 
     if (c->restless) {
@@ -83,7 +86,7 @@ servers_settle(struct compare *c)
         return false;
     }
     for (usec_t waited = 0; waited < IDLE_TIMEOUT; waited += IDLE_WINDOW) {
-        nanosleep(&window, NULL);
+        usleep(IDLE_WINDOW);
         if (!servers_cpu(c, &now)) {
             return false;
         }
@@ -122,6 +125,29 @@ servers_start(struct compare *c)
 
 /* -- rounds ----------------------------------------------------------------------------------- */
 
+/* Reads curr_items of "stats" over a new connection. Returns false without a valid reply within
+ * one second, for example from a server with another protocol. */
+static bool
+server_count_items(const struct connector_options *way, const char *place, uint64_t *ret)
+{
+    struct connector w = { 0 };
+    struct text_client a = { 0 };
+    struct slice line;
+    bool found = false;
+
+    if (!connector_open(way, login_request_text, &w, NULL) &&
+        !text_client_open(&a, &w, place, USEC_PER_SEC, NULL) &&
+        !text_client_send(&a, SLICE("stats\r\n"), NULL)) {
+        while (!found && !text_client_line(&a, &line, NULL) && slice_starts(line, SLICE("STAT "))) {
+            found = slice_starts(line, SLICE(ITEMS_ROW)) &&
+                    num_parse_u64(slice_from(line, sizeof ITEMS_ROW - 1), ret);
+        }
+    }
+    text_client_close(&a);
+    connector_close(&w);
+    return found;
+}
+
 /* way: NULL if the server has no "stats". */
 static void
 server_read_memory(struct server *s, const struct connector_options *way, double *values)
@@ -133,7 +159,7 @@ server_read_memory(struct server *s, const struct connector_options *way, double
         return;
     }
     values[FIGURE_RESIDENT] = (double)rss / (1 << 20);
-    if (way && item_count_items(way, s->process.place, &items) && items > 0) {
+    if (way && server_count_items(way, s->process.place, &items) && items > 0) {
         values[FIGURE_ITEM] = ((double)data - (double)s->empty_data) / (double)items;
     }
 }
@@ -153,8 +179,7 @@ server_plan(const struct compare *c, const struct load_options *base, unsigned i
 
 /* One round on one server. */
 static bool
-server_measure(struct compare *c, const struct load_options *base, const struct keyspace *k,
-               unsigned i, double *values)
+server_measure(struct compare *c, const struct load_options *base, unsigned i, double *values)
 {
     struct server *s = &c->servers[i];
     struct load_options plan = server_plan(c, base, i);
@@ -162,15 +187,15 @@ server_measure(struct compare *c, const struct load_options *base, const struct 
     struct report_results f;
 
     plan.pid = s->process.pid;
-    if (load_run(&plan, k, c->result, &d)) {
+    if (load_run(&plan, &c->keys, &c->result, &d)) {
         server_complain(c, i, d.text);
         return false;
     }
-    if (c->result->errors > 0 || c->result->wrong > 0) {
-        server_complain(c, i, c->result->complaint);
+    if (c->result.errors > 0 || c->result.wrong > 0) {
+        server_complain(c, i, c->result.complaint);
         return false;
     }
-    f = report_results(c->result);
+    f = report_results(&c->result);
     values[FIGURE_RATE] = f.rate;
     if (f.rate > 0) {
         values[FIGURE_COST] = f.server_cost;
@@ -202,15 +227,13 @@ round_report(const struct compare *c, const struct compare_stats *f, unsigned ro
 }
 
 static bool
-rounds_run(struct compare *c, const struct load_options *plan, const struct keyspace *k,
-           struct compare_stats *f)
+rounds_run(struct compare *c, const struct load_options *plan, struct compare_stats *f)
 {
     for (unsigned round = 0; round < f->rounds; round++) {
         for (unsigned turn = 0; turn < f->servers; turn++) {
             unsigned i = (round + turn) % f->servers;
 
-            if (!servers_settle(c) ||
-                !server_measure(c, plan, k, i, compare_stats_of(f, i, round))) {
+            if (!servers_settle(c) || !server_measure(c, plan, i, compare_stats_of(f, i, round))) {
                 return false;
             }
         }
@@ -221,12 +244,6 @@ rounds_run(struct compare *c, const struct load_options *plan, const struct keys
 
 /* -- loads ------------------------------------------------------------------------------------ */
 
-static bool
-text_same(const char *a, const char *b)
-{
-    return strcmp(a, b) == 0;
-}
-
 /* True if load b can reuse the prefill of load a after a has run. */
 static bool
 plan_fills_alike(const struct load_options *a, const struct load_options *b)
@@ -235,23 +252,22 @@ plan_fills_alike(const struct load_options *a, const struct load_options *b)
 
     load_options_fill_range(a, &a_from, &a_end);
     load_options_fill_range(b, &b_from, &b_end);
-    return a->prefill && a->share[VERB_DELETE] <= 0 && text_same(a->ttl, "0") &&
-           a->keys.count == b->keys.count && text_same(a->key_size, b->key_size) &&
-           text_same(a->value_size, b->value_size) && text_same(b->ttl, "0") &&
+    return a->prefill && a->share[VERB_DELETE] <= 0 && strcmp(a->ttl, "0") == 0 &&
+           a->keys.count == b->keys.count && strcmp(a->key_size, b->key_size) == 0 &&
+           strcmp(a->value_size, b->value_size) == 0 && strcmp(b->ttl, "0") == 0 &&
            a->keys.name_len.min == b->keys.name_len.min && a->seed == b->seed &&
-           a->keys.flags == b->keys.flags && a_from <= b_from &&
-           b_end <= a_end;
+           a->keys.flags == b->keys.flags && a_from <= b_from && b_end <= a_end;
 }
 
 static bool
-servers_fill(struct compare *c, const struct load_options *plan, const struct keyspace *k)
+servers_fill(struct compare *c, const struct load_options *plan)
 {
     struct err_detail d = { .text = "" };
 
     for (unsigned i = 0; i < c->suite->servers; i++) {
         struct load_options fill = server_plan(c, plan, i);
 
-        if (load_prefill(&fill, k, &d)) {
+        if (load_prefill(&fill, &c->keys, &d)) {
             server_complain(c, i, d.text);
             return false;
         }
@@ -265,9 +281,8 @@ load_compare(struct compare *c, unsigned number)
     const struct compare_options_load *load = &c->suite->loads[number];
     const struct load_options *plan = &load->plan;
     struct compare_stats f = { 0 };
-    struct keyspace *keys = calloc(1, sizeof *keys);
-    bool ok = !compare_stats_init(&f, c->suite->servers, c->suite->rounds) && keys &&
-              !keyspace_init(keys, &plan->keys);
+    bool ok = !compare_stats_init(&f, c->suite->servers, c->suite->rounds) &&
+              !keyspace_init(&c->keys, &plan->keys);
 
     if (!ok) {
         fputs("magpie-bench: out of memory\n", stderr);
@@ -275,16 +290,13 @@ load_compare(struct compare *c, unsigned number)
     fprintf(c->progress, "\n%s%s%s\n", load->name, *load->options ? ": " : "", load->options);
     if (ok && plan->prefill &&
         !(number > 0 && plan_fills_alike(&c->suite->loads[number - 1].plan, plan))) {
-        ok = servers_fill(c, plan, keys);
+        ok = servers_fill(c, plan);
     }
-    ok = ok && rounds_run(c, plan, keys, &f);
+    ok = ok && rounds_run(c, plan, &f);
     if (ok) {
         compare_report_print(&c->report, c->suite, number, &f);
     }
-    if (keys) {
-        keyspace_fini(keys);
-    }
-    free(keys);
+    keyspace_fini(&c->keys);
     compare_stats_fini(&f);
     return ok;
 }
@@ -313,9 +325,8 @@ compare_run(const struct compare_options *suite)
     struct compare *c = calloc(1, sizeof *c);
     bool ok;
 
-    if (!c || !(c->result = malloc(sizeof *c->result))) {
+    if (!c) {
         fputs("magpie-bench: out of memory\n", stderr);
-        free(c);
         return false;
     }
     c->suite = suite;
@@ -339,7 +350,6 @@ compare_run(const struct compare_options *suite)
         fputs("magpie-bench: out of memory\n", stderr);
         ok = false;
     }
-    free(c->result);
     free(c);
     return ok;
 }

@@ -13,9 +13,6 @@ struct words {
     int    count;
 };
 
-static const char *const outputs[] = { "text", "markdown", "json", "csv" };
-#define OUTPUTS (sizeof outputs / sizeof *outputs)
-
 void
 compare_options_print_help(void)
 {
@@ -115,13 +112,14 @@ own_set(struct compare_options *s, const char *option, const char *value, struct
         return ERR_OK;
     }
     if (strcmp(option, "--output") == 0) {
-        for (size_t i = 0; i < OUTPUTS; i++) {
-            if (strcmp(value, outputs[i]) == 0) {
-                s->output = (enum compare_options_output)i;
-                return ERR_OK;
-            }
+        int at = slice_position(slice_of(value, strlen(value)), "text markdown json csv", ' ');
+
+        if (at < 0) {
+            return err_set(d, ERR_INVALID, "--output %s: expected text, markdown, json or csv",
+                           value);
         }
-        return err_set(d, ERR_INVALID, "--output %s: expected text, markdown, json or csv", value);
+        s->output = (enum compare_options_output)at;
+        return ERR_OK;
     }
     s->loads[s->load_count++].name = value; /* --load */
     return ERR_OK;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include "bench/load/report.h"
 
 #define CELL    64
 #define COLUMNS (2 * SERVER_PROCESS_MAX)
@@ -250,16 +251,6 @@ print_collected(struct json *j)
 /* -- csv -------------------------------------------------------------------------------------- */
 
 static void
-csv_string(const char *text)
-{
-    putchar('"');
-    for (; *text; text++) {
-        printf(*text == '"' ? "\"%c" : "%c", *text);
-    }
-    putchar('"');
-}
-
-static void
 csv_begin(void)
 {
     printf("load,server,round");
@@ -275,7 +266,7 @@ csv_print(const struct compare_options *s, const char *name, const struct compar
 {
     for (unsigned round = 0; round < f->rounds; round++) {
         for (unsigned i = 0; i < s->servers; i++) {
-            csv_string(name);
+            report_print_quoted(name);
             printf(",%c,%u", server_name(i), round + 1);
             for (unsigned what = 0; what < FIGURES; what++) {
                 double value = compare_stats_of(f, i, round)[what];

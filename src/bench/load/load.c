@@ -2,7 +2,6 @@
 #include "bench/load/load.h"
 #include "bench/load/incr_check.h"
 #include "bench/load/load_thread.h"
-#include "bench/load/progress.h"
 #include "bench/load/server_process.h"
 #include <errno.h>
 #include <poll.h>
@@ -21,6 +20,13 @@
 #define RECORD_MAX          16384 /* bytes of a TLS record */
 #define DESCRIPTORS         32 /* besides connections and those of threads */
 #define WORKER_DESCRIPTORS    3 /* epoll, a timer, a trace */
+
+/* The totals at the previous line. Initially zeroed. */
+struct progress {
+    nsec_t      at; /* since the beginning */
+    uint64_t    operations, gets, hits;
+    struct hist latency;
+};
 
 struct load {
     const struct load_options *plan;
@@ -236,6 +242,44 @@ load_meter(struct load *l, struct err_detail *d)
     l->client_cpu = user + system - l->client_cpu;
     l->server_cpu = server - l->server_cpu;
     return e;
+}
+
+/* Returns the increase since the last call, allowing for a counter reset. */
+static uint64_t
+since(uint64_t *last, uint64_t now)
+{
+    uint64_t n = now >= *last ? now - *last : now;
+
+    *last = now;
+    return n;
+}
+
+/* Prints the change since the previous line. now: time since the start. r: the totals. */
+static void
+progress_print(struct progress *p, const char *phase, nsec_t now, const struct load_result *r)
+{
+    double seconds = (double)(now > p->at ? now - p->at : 1) / (double)NSEC_PER_SEC;
+    struct hist all = { 0 }, recent;
+    uint64_t operations = since(&p->operations, result_operations(r));
+    uint64_t gets = since(&p->gets, r->keys[VERB_GET]);
+    uint64_t hits = since(&p->hits, r->found[VERB_GET]);
+
+    result_latency(r, &all);
+    recent = all;
+    hist_subtract(&recent, &p->latency);
+    fprintf(stderr, "%-8s %4.0f s  %9.0f operations/s", phase, (double)now / (double)NSEC_PER_SEC,
+            (double)operations / seconds);
+    if (gets > 0) {
+        fprintf(stderr, "  %6.2f %% hits", 100 * (double)hits / (double)gets);
+    }
+    fprintf(stderr, "  p99 %.0f us", (double)hist_percentile(&recent, 99) / 1e3);
+    if (r->errors + r->wrong > 0) {
+        fprintf(stderr, "  %llu errors, %llu wrong", (unsigned long long)r->errors,
+                (unsigned long long)r->wrong);
+    }
+    fputs("\n", stderr);
+    p->at = now;
+    p->latency = all;
 }
 
 static void

@@ -549,9 +549,6 @@ load_thread_open(struct load_thread *l, struct load_thread_shared *shared, unsig
 void
 load_thread_close(struct load_thread *l)
 {
-    if (!l->shared) {
-        return;
-    }
     load_conn_pool_fini(&l->pool);
     trace_close(l->trace);
     if (l->pool.epoll >= 0) {
@@ -561,5 +558,4 @@ load_thread_close(struct load_thread *l)
         close(l->timer_fd);
     }
     free(l->dirty);
-    l->shared = NULL;
 }

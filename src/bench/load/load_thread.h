@@ -34,7 +34,7 @@ struct load_thread_shared {
     int                        done_fd;  /* eventfd; each finished thread adds 1 */
 };
 
-/* One thread's state. Closing a zeroed struct is allowed. */
+/* One thread's state. */
 struct load_thread {
     struct load_thread_shared *shared;
     unsigned                 index;     /* of shared->count */
@@ -67,6 +67,7 @@ struct load_thread {
 /* Connects. index is below shared->count. Stores shared; it must outlive l. */
 MUST_CHECK err_t load_thread_open(struct load_thread *l, struct load_thread_shared *shared,
                                   unsigned index);
+/* Call once after load_thread_open(), also if that has failed. */
 void load_thread_close(struct load_thread *l);
 /* Thread function. Runs the load, sets error, result and times, and returns its argument. */
 void *load_thread_run(void *worker);

@@ -130,17 +130,10 @@ report_print(const struct load_options *p, const struct load_result *r)
     }
     printf("client CPU: %.2f cores busy%s\n", f.client_load,
            f.client_busiest > 0.9 ? " (the rate is this program's limit, not the server's)" : "");
-}
-
-bool
-report_print_trouble(const struct load_result *r)
-{
     if (r->errors > 0 || r->wrong > 0) {
         printf("TROUBLE: %llu errors, %llu wrong values; the first: %s\n",
                (unsigned long long)r->errors, (unsigned long long)r->wrong, r->complaint);
-        return false;
     }
-    return true;
 }
 
 /* -- JSON and CSV ------------------------------------------------------------------------------ */
@@ -312,14 +305,9 @@ put_latin1(struct json *j, const char *name, const char *text)
     buf_free(&utf8);
 }
 
-/* Quoted for CSV, if that is needed. */
-static void
-csv_print_text(const char *text)
+void
+report_print_quoted(const char *text)
 {
-    if (!strpbrk(text, ",\"\r\n")) {
-        fputs(text, stdout);
-        return;
-    }
     putchar('"');
     for (; *text; text++) {
         printf(*text == '"' ? "\"\"" : "%c", *text);
@@ -366,8 +354,10 @@ report_print_csv(const struct load_options *p, const struct load_result *r)
         const struct field *one = &f.of[i];
 
         putchar(i == 0 ? '\n' : ',');
-        if (one->text) {
-            csv_print_text(one->text);
+        if (one->text && strpbrk(one->text, ",\"\r\n")) {
+            report_print_quoted(one->text);
+        } else if (one->text) {
+            fputs(one->text, stdout);
         } else if (!isnan(one->number)) {
             printf("%.*f", one->decimals, one->number);
         }

@@ -20,10 +20,11 @@ struct report_results {
 /* Scans about 10,000 buckets; call it after a run. */
 struct report_results report_results(const struct load_result *r);
 
+/* Prints the results as text, with any errors and wrong values. */
 void report_print(const struct load_options *p, const struct load_result *r);
 /* Print one JSON object, or a CSV header and row, with the same field names.  The first returns
  * false after reporting a lack of memory. */
 bool report_print_json(const struct load_options *p, const struct load_result *r);
 void report_print_csv(const struct load_options *p, const struct load_result *r);
-/* Reports errors and wrong values. Returns false if there were any. */
-bool report_print_trouble(const struct load_result *r);
+/* Prints a field of CSV in quotes. */
+void report_print_quoted(const char *text);

@@ -32,13 +32,6 @@ static volatile sig_atomic_t running[SERVER_PROCESS_MAX];
 static const int guarded[] = { SIGINT, SIGTERM, SIGHUP };
 #define GUARDED (sizeof guarded / sizeof *guarded)
 
-/* May be called by a signal handler. */
-static void
-pause_usec(usec_t usec)
-{
-    poll(NULL, 0, (int)(usec / USEC_PER_MSEC));
-}
-
 /* -- stopping; the pid_ functions are async-signal-safe ---------------------------------------- */
 
 /* True if the process has exited. Reaps it. */
@@ -57,7 +50,7 @@ pid_gone_within(pid_t pid, int *status, usec_t timeout)
         if (waited >= timeout) {
             return false;
         }
-        pause_usec(PAUSE);
+        poll(NULL, 0, PAUSE / USEC_PER_MSEC); /* async-signal-safe, unlike usleep() */
     }
     return true;
 }
@@ -264,7 +257,7 @@ process_wait(struct server_process *p, int port, struct err_detail *d)
             close(fd);
             return ERR_OK;
         }
-        pause_usec(PAUSE);
+        usleep(PAUSE);
     }
     return err_set(d, ERR_TIMEOUT, "does not listen at %s", p->place);
 }

@@ -4,6 +4,7 @@
 #include "proto/binary.h"
 #include "proto/login_request.h"
 #include "types/limits.h"
+#include <arpa/inet.h>
 #include <assert.h>
 
 #define OP_GET_BIN    0x00
@@ -87,10 +88,8 @@ put_slice(char *p, struct slice s)
 static char *
 put_u32(char *p, uint32_t n)
 {
-    for (int shift = 24; shift >= 0; shift -= 8) {
-        *p++ = (char)(n >> shift);
-    }
-    return p;
+    n = htonl(n);
+    return put(p, &n, sizeof n);
 }
 
 /* Writes a binary protocol header. */
@@ -489,12 +488,10 @@ resp_read(enum load_op verb, struct slice in, struct answer *ret, size_t *used)
 static uint32_t
 u32_take(const char *p)
 {
-    uint32_t n = 0;
+    uint32_t n;
 
-    for (int i = 0; i < 4; i++) {
-        n = n << 8 | (uint8_t)p[i];
-    }
-    return n;
+    memcpy(&n, p, sizeof n);
+    return ntohl(n);
 }
 
 /* Parses the flags and key that precede the value of a hit. */

@@ -96,13 +96,10 @@ trace_open(const char *path, double warmup, struct trace **ret, struct err_detai
         e = err_set(d, ERR_IO, "%s: %s", path, strerror(errno));
     } else if (!S_ISREG(st.st_mode)) {
         e = err_set(d, ERR_INVALID, "%s: a trace must be a regular file", path);
+    } else {
+        t->late_from = (uint64_t)((double)st.st_size * warmup);
+        e = trace_begin(t, d);
     }
-    if (e) {
-        trace_close(t);
-        return e;
-    }
-    t->late_from = (uint64_t)((double)st.st_size * warmup);
-    e = trace_begin(t, d);
     if (e) {
         trace_close(t);
         return e;
