@@ -17,7 +17,6 @@
 #include "store/store_admin.h"
 #include "store/store_replication.h"
 
-#include <pthread.h>
 #include <stdlib.h>
 
 #define TICK_BUDGET 1000u /* items per tick */
@@ -170,19 +169,9 @@ maintenance_main(void *arg)
     struct maintenance *u = arg;
 
     thread_begin("mp-maint");
-    pthread_mutex_lock(&u->thread.lock);
     while (!u->thread.stop) {
-        usec_t sleep;
-
-        u->thread.woken = false;
-        pthread_mutex_unlock(&u->thread.lock);
-        sleep = maintenance_step(u);
-        pthread_mutex_lock(&u->thread.lock);
-        if (!u->thread.stop && !u->thread.woken) {
-            thread_cond_wait(&u->thread.changed, &u->thread.lock, sleep);
-        }
+        thread_worker_sleep(&u->thread, maintenance_step(u));
     }
-    pthread_mutex_unlock(&u->thread.lock);
     panic_thread_stop();
     return NULL;
 }

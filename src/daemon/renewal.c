@@ -323,18 +323,15 @@ static void *
 thread_run(void *arg)
 {
     struct renewal *r = arg;
-    struct thread_worker *t = &r->thread;
 
     (void)pthread_setname_np(pthread_self(), "mp-files");
-    (void)pthread_mutex_lock(&t->lock);
-    while (!t->stop) {
+    while (!r->thread.stop) {
         if (groups_check(r)) {
             atomic_store(&r->is_due, true);
             loop_wake(r->parts.loop);
         }
-        thread_cond_wait(&t->changed, &t->lock, CHECK_EVERY);
+        thread_worker_sleep(&r->thread, CHECK_EVERY);
     }
-    (void)pthread_mutex_unlock(&t->lock);
     return NULL;
 }
 

@@ -257,24 +257,17 @@ thread_main(void *arg)
     if (atomic_load(&t->phase) == PHASE_LOADS) {
         values_load(t);
     }
-    pthread_mutex_lock(&t->thread.lock);
     while (!t->thread.stop) {
         usec_t sleep = USEC_PER_SEC;
         uint64_t waiting = 0;
 
-        t->thread.woken = false;
-        pthread_mutex_unlock(&t->thread.lock);
         if (atomic_load(&t->phase) == PHASE_SERVES) {
             sleep = flash_writer_step(t->writer, &waiting);
             events_publish(t, t->writer->ctx);
             t->config.wake(t->config.arg, waiting | watches_take_ready(t->config.node->watches));
         }
-        pthread_mutex_lock(&t->thread.lock);
-        if (!t->thread.stop && !t->thread.woken && sleep > 0) {
-            thread_cond_wait(&t->thread.changed, &t->thread.lock, sleep);
-        }
+        thread_worker_sleep(&t->thread, sleep);
     }
-    pthread_mutex_unlock(&t->thread.lock);
     panic_thread_stop();
     return NULL;
 }

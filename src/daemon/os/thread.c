@@ -87,6 +87,17 @@ thread_worker_start(struct thread_worker *t, void *(*run)(void *arg), void *arg)
 }
 
 void
+thread_worker_sleep(struct thread_worker *t, usec_t time)
+{
+    pthread_mutex_lock(&t->lock);
+    if (!t->stop && !t->woken && time > 0) {
+        thread_cond_wait(&t->changed, &t->lock, time);
+    }
+    t->woken = false;
+    pthread_mutex_unlock(&t->lock);
+}
+
+void
 thread_worker_wake(struct thread_worker *t)
 {
     pthread_mutex_lock(&t->lock);

@@ -28,11 +28,14 @@ struct thread_worker {
     pthread_mutex_t lock; /* protects woken, and changes to stop */
     pthread_cond_t  changed;
     _Atomic bool    stop;
-    bool            woken; /* the thread clears it before it looks for work */
+    bool            woken; /* cleared before the thread looks for work */
 };
 
 /* Initializes t and starts its thread.  False if that fails; t then needs no cleanup. */
 bool thread_worker_start(struct thread_worker *t, void *(*run)(void *arg), void *arg);
+/* In the thread: sleeps for that time at most.  Returns at once if it was woken since the last
+ * call, or must stop. */
+void thread_worker_sleep(struct thread_worker *t, usec_t time);
 /* Any thread. */
 void thread_worker_wake(struct thread_worker *t);
 /* Sets stop, waits for the thread to end and destroys the lock. */

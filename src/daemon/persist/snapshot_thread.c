@@ -14,10 +14,8 @@
 #include "store/store_admin.h"
 #include "store/store_replication.h"
 
-#include <pthread.h>
 #include <stdlib.h>
 #include <sys/resource.h>
-#include <time.h>
 #include <unistd.h>
 
 #define LOOK_EVERY   (100 * USEC_PER_MSEC) /* a fast disk's log grows by some 20 MB meanwhile */
@@ -103,8 +101,7 @@ snapshots_pace(struct snapshot_thread *all, const struct snapshot_scan *c, struc
             !wal_writer_is_complete(wal_writer)) {
             return;
         }
-        rest = rest < PACE_MAX ? rest : PACE_MAX;
-        (void)nanosleep(&(struct timespec){ .tv_nsec = (long)rest * 1000 }, NULL);
+        (void)usleep((useconds_t)(rest < PACE_MAX ? rest : PACE_MAX));
     }
 }
 
@@ -355,9 +352,7 @@ snapshots_main(void *arg)
 
     thread_begin("mp-snapshot");
     (void)setpriority(PRIO_PROCESS, 0, NICE); /* on Linux, of this thread alone */
-    pthread_mutex_lock(&all->thread.lock);
-    while (!atomic_load_explicit(&all->thread.stop, memory_order_relaxed)) {
-        pthread_mutex_unlock(&all->thread.lock);
+    while (!all->thread.stop) {
         store_turn(all->ctx, node_time(all->config.node, clock_now()));
         if (snapshots_due(all)) {
             snapshots_renew(all, false);
@@ -367,12 +362,8 @@ snapshots_main(void *arg)
             told = clock_now();
             snapshots_look_at_room(all, told);
         }
-        pthread_mutex_lock(&all->thread.lock);
-        if (!atomic_load_explicit(&all->thread.stop, memory_order_relaxed)) {
-            thread_cond_wait(&all->thread.changed, &all->thread.lock, LOOK_EVERY);
-        }
+        thread_worker_sleep(&all->thread, LOOK_EVERY);
     }
-    pthread_mutex_unlock(&all->thread.lock);
     panic_thread_stop();
     return NULL;
 }
