@@ -379,22 +379,18 @@ recovery_start_thread(struct recovery *all)
         r->ctx = store_ctx_new(all->config.node->store, &r->metrics);
         all->restore[i].ctx = r->ctx;
         all->restore[i].in_cluster = all->config.in_cluster;
-    }
-    for (unsigned i = 0; i < all->config.threads; i++) {
-        if (all->reader[i].ctx == NULL) {
+        if (r->ctx == NULL) {
             return false;
         }
     }
-    return thread_start(&all->reader[0].id, recovery_main, all);
+    return all->restore != NULL && thread_start(&all->reader[0].id, recovery_main, all);
 }
 
 err_t
 recovery_start(const struct recovery_config *config, struct recovery **ret, struct err_detail *d)
 {
     size_t size = sizeof(struct recovery) + config->threads * sizeof(struct reader);
-    struct recovery *all = aligned_alloc(_Alignof(struct recovery),
-                                         (size + _Alignof(struct recovery) - 1) /
-                                             _Alignof(struct recovery) * _Alignof(struct recovery));
+    struct recovery *all = aligned_alloc(_Alignof(struct recovery), size);
 
     if (all == NULL) {
         return err_set(d, ERR_NOMEM, "out of memory for the recovery");

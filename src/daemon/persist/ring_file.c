@@ -53,47 +53,24 @@ ring_file_append(struct ring_file *f, struct slice more)
     pthread_mutex_unlock(&f->lock);
 }
 
-static void
-ring_file_set_changed(struct ring_file *f)
-{
-    pthread_mutex_lock(&f->lock);
-    f->changed = f->bytes.len > 0;
-    pthread_mutex_unlock(&f->lock);
-}
-
-/* Returns a copy of the entries if they are unsaved.  The caller frees it. */
-static struct buf
-ring_file_take(struct ring_file *f)
-{
-    struct buf ret = { 0 };
-
-    pthread_mutex_lock(&f->lock);
-    f->changed = f->changed && !buf_add(&ret, f->bytes.ptr, f->bytes.len);
-    pthread_mutex_unlock(&f->lock);
-    return ret;
-}
-
-static err_t
-ring_file_write(struct ring_file *f, struct err_detail *d)
-{
-    struct buf bytes = ring_file_take(f);
-    err_t e = ERR_OK;
-
-    if (bytes.len > 0) {
-        e = datadir_write_state(f->dir, DATADIR_RING, slice_of(bytes.ptr, bytes.len), d);
-    }
-    buf_free(&bytes);
-    return e;
-}
-
 void
 ring_file_step(struct ring_file *f)
 {
     struct err_detail d = { "" };
-    err_t e = ring_file_write(f, &d);
+    struct buf unsaved = { 0 }; /* a copy, so that the lock is free during the write */
+    err_t e = ERR_OK;
 
+    pthread_mutex_lock(&f->lock);
+    f->changed = f->changed && !buf_add(&unsaved, f->bytes.ptr, f->bytes.len);
+    pthread_mutex_unlock(&f->lock);
+    if (unsaved.len > 0) {
+        e = datadir_write_state(f->dir, DATADIR_RING, slice_of(unsaved.ptr, unsaved.len), &d);
+    }
+    buf_free(&unsaved);
     if (e) {
-        ring_file_set_changed(f); /* retry later */
+        pthread_mutex_lock(&f->lock);
+        f->changed = f->bytes.len > 0; /* retry later */
+        pthread_mutex_unlock(&f->lock);
     }
     if (e && !f->failed) {
         log_line(LOG_LEVEL_WARNING, "disk: %s", d.text);

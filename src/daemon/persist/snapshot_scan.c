@@ -1,10 +1,9 @@
 #include "daemon/persist/snapshot_scan.h"
+#include "base/array.h"
 #include "node/wal/record_convert.h"
 #include "store/store_replication.h"
 
 #include <stdlib.h>
-
-#define SPANS_MORE 64
 
 err_t
 snapshot_scan_begin(struct snapshot_scan *c, struct datadir *dir, struct store_ctx *ctx,
@@ -26,14 +25,8 @@ capture_spans(struct snapshot_scan *c, const struct store_record *r)
     while (v.left > 0) {
         size_t len;
 
-        if (n == c->spans) {
-            struct iovec *more = realloc(c->span, (size_t)(n + SPANS_MORE) * sizeof *more);
-
-            if (more == NULL) {
-                return -1;
-            }
-            c->span = more;
-            c->spans += SPANS_MORE;
+        if (!array_reserve(&c->span, &c->spans, (size_t)n, sizeof *c->span)) {
+            return -1;
         }
         c->span[n].iov_base = value_cursor_span(&v, store, &len);
         c->span[n++].iov_len = len;

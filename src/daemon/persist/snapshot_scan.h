@@ -16,7 +16,7 @@ struct snapshot_scan {
     struct snapshot  *out;
     uint64_t          cursor;
     struct iovec     *span; /* of a long value */
-    int               spans;
+    size_t            spans; /* that it has room for */
     err_t             error;
     struct err_detail detail;
 };

@@ -251,9 +251,7 @@ wal_thread_stop(struct wal_thread *w)
     if (w == NULL) {
         return;
     }
-    pthread_mutex_lock(&w->thread.lock);
-    w->workers = NULL;
-    pthread_mutex_unlock(&w->thread.lock);
+    wal_thread_serve(w, NULL);
     thread_worker_stop(&w->thread);
     pthread_cond_destroy(&w->granted);
     pthread_mutex_destroy(&w->wishing);

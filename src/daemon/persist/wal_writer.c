@@ -341,13 +341,11 @@ wal_writer_new(const struct wal_writer_config *config, usec_t now, struct wal_wr
     s->queues = wal_buffer_queues(config->wal);
     s->queue = calloc(s->queues, sizeof *s->queue);
     s->ctx = store_ctx_new(config->store, config->metrics);
-    if (s->queue == NULL || s->ctx == NULL) {
+    if (s->queue == NULL || s->ctx == NULL ||
+        !buf_add(&s->notes, config->notes.ptr, config->notes.len)) {
         e = err_set(d, ERR_NOMEM, "out of memory for the write-ahead log");
     } else {
         e = wal_open(&log, &s->log, d);
-    }
-    if (!e && !buf_add(&s->notes, config->notes.ptr, config->notes.len)) {
-        e = err_set(d, ERR_NOMEM, "out of memory for the write-ahead log");
     }
     if (e) {
         wal_writer_free(s);
