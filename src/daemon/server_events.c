@@ -88,7 +88,7 @@ server_on_signal(struct ev_loop *ev, struct ev_signal *w, int events)
         logger_reopen();
         renewal_force(srv->renewal);
         if (srv->state == SERVER_SERVING) {
-            systemd_notify_reloaded();
+            systemd_notify("READY=1");
         }
         return;
     }

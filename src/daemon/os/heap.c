@@ -6,7 +6,10 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
-#if defined(HAVE_MALLOC_TRIM) && defined(M_MMAP_THRESHOLD)
+#if !defined(HAVE_MALLOC_TRIM) || !defined(M_MMAP_THRESHOLD) /* not glibc */
+#define mallopt(option, value) 0
+#define malloc_trim(pad)       0
+#endif
 
 #define SLACK_BYTES (2 << 20) /* that a heap may keep at its end, and its largest buffer */
 #define TIGHT_BYTES (128 << 10)
@@ -37,22 +40,3 @@ heap_share(void)
 {
     (void)mallopt(M_ARENA_MAX, 1);
 }
-
-#else
-
-void
-heap_share(void)
-{
-}
-
-void
-heap_tighten(void)
-{
-}
-
-void
-heap_trim(void)
-{
-}
-
-#endif

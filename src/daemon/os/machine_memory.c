@@ -42,13 +42,6 @@ text_read(const char *folder, const char *name, char text[FILE_MAX])
     text[len] = '\0';
 }
 
-static const char *
-line_next(const char *line)
-{
-    line += strcspn(line, "\n");
-    return line + (*line == '\n');
-}
-
 /* Returns the number after label at the start of a line, times unit, or otherwise. */
 static size_t
 number_read(const char *folder, const char *name, const char *label, size_t unit, size_t otherwise)
@@ -56,7 +49,8 @@ number_read(const char *folder, const char *name, const char *label, size_t unit
     char text[FILE_MAX];
 
     text_read(folder, name, text);
-    for (const char *line = text; *line != '\0'; line = line_next(line)) {
+    for (struct slice rest = slice_of(text, strlen(text)); rest.len > 0;) {
+        const char *line = slice_take(&rest, '\n').ptr;
         uint64_t n;
 
         if (strncmp(line, label, strlen(label)) == 0) {
@@ -71,32 +65,21 @@ number_read(const char *folder, const char *name, const char *label, size_t unit
     return otherwise;
 }
 
-/* True if the list has that name.  The list ends with a colon, and may be one empty name. */
-static bool
-controllers_have(const char *list, const char *name)
-{
-    for (size_t len;; list += len + 1) {
-        len = strcspn(list, ",:\n");
-        if (slice_is(slice_of(list, len), name)) {
-            return true;
-        }
-        if (list[len] != ',') {
-            return false;
-        }
-    }
-}
-
 /* Returns the path in the line "ID:CONTROLLERS:PATH", or an empty one. */
 static struct slice
 cgroup_find(const char *text, const char *controller)
 {
-    for (const char *line = text; *line != '\0'; line = line_next(line)) {
-        const char *at = line + strspn(line, "0123456789");
-        const char *end = *at == ':' ? at + 1 + strcspn(at + 1, ":\n") : at;
+    for (struct slice rest = slice_of(text, strlen(text)); rest.len > 0;) {
+        struct slice path = slice_take(&rest, '\n');
 
-        if (*end == ':' && controllers_have(at + 1, controller)) {
-            return slice_of(end + 1, strcspn(end + 1, "\n"));
-        }
+        (void)slice_take(&path, ':');
+        struct slice names = slice_take(&path, ':');
+
+        do { /* version 2 has one empty name */
+            if (slice_is(slice_take(&names, ','), controller) && path.len > 0) {
+                return path;
+            }
+        } while (names.len > 0);
     }
     return SLICE("");
 }

@@ -93,17 +93,14 @@ startup_prepare(struct startup *st, size_t reserved)
     if (e) {
         return startup_fail(&d, e == ERR_UNKNOWN ? EX_NOUSER : EX_USAGE);
     }
-    if (s->process.core_dumps && process_limit_core(&d)) {
-        return startup_fail(&d, EX_OSERR);
-    }
-    if (process_limit_files((size_t)s->net.max_connections, reserved, &d)) {
-        return startup_fail(&d, EX_OSERR);
-    }
-    if (s->process.daemonize &&
-        (config_paths_complete(st->settings, &d) || process_daemonize(&st->ready, &d))) {
+    if ((s->process.core_dumps && process_limit_core(&d)) ||
+        process_limit_files((size_t)s->net.max_connections, reserved, &d)) {
         return startup_fail(&d, EX_OSERR);
     }
     if (s->process.daemonize) {
+        if (config_paths_complete(st->settings, &d) || process_daemonize(&st->ready, &d)) {
+            return startup_fail(&d, EX_OSERR);
+        }
         startup_name_crash_report();
     }
     signal(SIGPIPE, SIG_IGN);

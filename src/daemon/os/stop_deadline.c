@@ -1,12 +1,12 @@
 #define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/os/stop_deadline.h"
 #include "base/log.h"
+#include "base/num.h"
 #include "daemon/os/systemd.h"
 #include "daemon/os/thread.h"
 
 #include <stdatomic.h>
 #include <sysexits.h>
-#include <time.h>
 #include <unistd.h>
 
 /* From the start of the stop, beyond twice drain_timeout. */
@@ -15,34 +15,24 @@
 
 #define TELL_EVERY (10 * USEC_PER_SEC)   /* systemd, that the stop is within its deadline */
 #define LOG_WAIT   (100 * USEC_PER_MSEC) /* for the logger's thread, which may hang too */
-#define SLEEP_MAX  (500 * USEC_PER_MSEC) /* of one call: it has to fit into tv_nsec */
 
 static _Atomic usec_t drained_at; /* the start plus twice drain_timeout; 0: no stop yet */
 static _Atomic usec_t exit_at;
-
-static void
-sleep_until(usec_t until)
-{
-    for (usec_t rest; (rest = until - clock_now()) > 0;) {
-        rest = rest < SLEEP_MAX ? rest : SLEEP_MAX;
-        (void)nanosleep(&(struct timespec){ .tv_nsec = (long)rest * 1000 }, NULL);
-    }
-}
 
 static void *
 stop_deadline_main(void *arg)
 {
     (void)arg;
     (void)pthread_setname_np(pthread_self(), "mp-stop");
-    for (usec_t until; (until = atomic_load(&exit_at)) > clock_now();) {
-        sleep_until(until < clock_now() + TELL_EVERY ? until : clock_now() + TELL_EVERY);
+    for (usec_t rest; (rest = atomic_load(&exit_at) - clock_now()) > 0;) {
+        (void)usleep((useconds_t)num_min_i64(rest, TELL_EVERY)); /* no signal reaches it */
         if (clock_now() < atomic_load(&drained_at) || atomic_load(&exit_at) != INT64_MAX) {
             systemd_notify("EXTEND_TIMEOUT_USEC=30000000");
         }
     }
     log_line(LOG_LEVEL_ERROR, "node: stop did not finish within twice drain_timeout plus 10 s; "
                               "exiting, the latest writes may not be on disk");
-    sleep_until(clock_now() + LOG_WAIT);
+    (void)usleep(LOG_WAIT);
     _exit(EX_IOERR);
 }
 

@@ -1,8 +1,9 @@
 #include "daemon/os/systemd.h"
 #include "base/log.h"
-#include "base/slice.h"
+#include "base/num.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -10,7 +11,6 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <time.h>
 #include <unistd.h>
 
 #define SYSTEMD_FIRST_FD 3
@@ -20,15 +20,10 @@
 static long
 number_parse(const char *text)
 {
-    char *end;
-    long n;
+    uint64_t n;
+    bool is_number = text != NULL && num_token_u64(slice_of(text, strlen(text)), &n);
 
-    if (text == NULL || *text < '0' || *text > '9') {
-        return -1;
-    }
-    errno = 0;
-    n = strtol(text, &end, 10);
-    return errno == 0 && *end == '\0' ? n : -1;
+    return is_number && n <= LONG_MAX ? (long)n : -1;
 }
 
 void
@@ -129,20 +124,12 @@ systemd_release(void)
 void
 systemd_notify_reloading(void)
 {
-    struct timespec now;
     char state[64];
 
     /* systemd compares this time with that of its signal. */
-    clock_gettime(CLOCK_MONOTONIC, &now);
     (void)snprintf(state, sizeof state, "RELOADING=1\nMONOTONIC_USEC=%lld",
-                   (long long)now.tv_sec * 1000000 + now.tv_nsec / 1000);
+                   (long long)(clock_nsec() / NSEC_PER_USEC));
     systemd_notify(state);
-}
-
-void
-systemd_notify_reloaded(void)
-{
-    systemd_notify("READY=1");
 }
 
 void

@@ -26,9 +26,8 @@ void systemd_release(void);
 /* Sends one or more lines such as "READY=1" or "STOPPING=1". */
 void systemd_notify(const char *state);
 
-/* Reports the begin of a reload, and its end.  Only between "READY=1" and "STOPPING=1". */
+/* Reports the begin of a reload, which "READY=1" ends.  Only while the service is ready. */
 void systemd_notify_reloading(void);
-void systemd_notify_reloaded(void);
 
 /* Sets a status with this reason that keeps magpied.service from restarting the process. */
 void systemd_notify_no_restart(const char *reason);
