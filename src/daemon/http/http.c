@@ -70,8 +70,10 @@ http_allow_silence(struct MHD_Connection *connection, unsigned seconds)
 
 /* -- answering --------------------------------------------------------------------------------- */
 
-static void
-http_add_headers(struct MHD_Response *m, const struct admin_response *r)
+/* Adds the headers to the response, queues it and releases it. */
+static enum MHD_Result
+http_queue(struct MHD_Connection *connection, struct MHD_Response *m,
+           const struct admin_response *r)
 {
     if (r->status != 304) {
         (void)MHD_add_response_header(m, "Content-Type", r->type);
@@ -98,6 +100,10 @@ http_add_headers(struct MHD_Response *m, const struct admin_response *r)
     }
     (void)MHD_add_response_header(m, "Cache-Control", "no-cache");
     (void)MHD_add_response_header(m, "X-Content-Type-Options", "nosniff");
+    enum MHD_Result result = MHD_queue_response(connection, r->status, m);
+
+    MHD_destroy_response(m);
+    return result;
 }
 
 /* Sends a response and frees its body. */
@@ -108,18 +114,11 @@ http_reply(struct MHD_Connection *connection, struct admin_response *r)
     struct MHD_Response *m =
         MHD_create_response_from_buffer(r->body.len, has_body ? r->body.ptr : "",
                                         has_body ? MHD_RESPMEM_MUST_FREE : MHD_RESPMEM_PERSISTENT);
-    enum MHD_Result result;
 
     if (!has_body || m == NULL) {
         buf_free(&r->body);
     }
-    if (m == NULL) {
-        return MHD_NO;
-    }
-    http_add_headers(m, r);
-    result = MHD_queue_response(connection, r->status, m);
-    MHD_destroy_response(m);
-    return result;
+    return m != NULL ? http_queue(connection, m, r) : MHD_NO;
 }
 
 /* -- events ------------------------------------------------------------------------------------ */
@@ -187,7 +186,6 @@ http_show(struct http *h, struct MHD_Connection *connection, struct admin_respon
 {
     struct MHD_Response *m;
     struct show *show;
-    enum MHD_Result result;
 
     if (!http_open_stream(h, connection, r, v, &show)) {
         return http_reply(connection, r);
@@ -199,10 +197,7 @@ http_show(struct http *h, struct MHD_Connection *connection, struct admin_respon
         return MHD_NO;
     }
     http_allow_silence(connection, HTTP_STREAM_SILENCE);
-    http_add_headers(m, r);
-    result = MHD_queue_response(connection, r->status, m);
-    MHD_destroy_response(m);
-    return result;
+    return http_queue(connection, m, r);
 }
 
 /* -- requests ---------------------------------------------------------------------------------- */
@@ -558,13 +553,11 @@ http_start(struct http *h, struct worker_threads *workers, struct err_detail *d)
 void
 http_stop(struct http *h)
 {
-    static const uint64_t one = 1;
-
     if (h == NULL) {
         return;
     }
     internal_client_close(&h->internal);
-    (void)!write(h->stop, &one, sizeof one); /* cannot fail on an eventfd */
+    (void)eventfd_write(h->stop, 1); /* cannot fail on an eventfd */
     http_listener_close(&h->port);
     if (h->server != NULL) {
         MHD_stop_daemon(h->server);

@@ -134,16 +134,10 @@ backend_send(struct text_client *a, const struct slice *part, size_t parts, stru
 static uint64_t
 value_behind(struct slice line)
 {
-    size_t end = 3;
     uint64_t len;
+    bool has_value = slice_is(slice_take(&line, ' '), "VA");
 
-    if (line.len <= end || memcmp(line.ptr, "VA ", 3) != 0) {
-        return 0;
-    }
-    while (end < line.len && line.ptr[end] != ' ') {
-        end++;
-    }
-    return num_parse_u64(slice_of(line.ptr + 3, end - 3), &len) ? len + 2 : 0;
+    return has_value && num_parse_u64(slice_before(line, ' '), &len) ? len + 2 : 0;
 }
 
 static err_t

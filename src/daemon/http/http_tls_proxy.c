@@ -179,17 +179,6 @@ http_tls_proxy_init(struct http_relays *all)
     thread_cond_init(&all->left);
 }
 
-static void
-relay_free(struct relay *r, int other)
-{
-    if (r != NULL) {
-        channel_close(&r->client);
-        (void)close(r->server);
-        (void)close(other);
-        free(r);
-    }
-}
-
 int
 http_tls_proxy_begin(struct http_relays *all, struct tls_context *context, int fd)
 {
@@ -215,7 +204,10 @@ http_tls_proxy_begin(struct http_relays *all, struct tls_context *context, int f
     (void)pthread_mutex_lock(&all->lock);
     all->count--;
     (void)pthread_mutex_unlock(&all->lock);
-    relay_free(r, end[1]);
+    channel_close(&r->client);
+    (void)close(end[0]);
+    (void)close(end[1]);
+    free(r);
     return -1;
 }
 
