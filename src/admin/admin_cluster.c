@@ -85,12 +85,6 @@ node_state(const struct admin *a, struct slice cluster, struct slice persist)
                                                                              : "joining";
 }
 
-static struct slice
-slice_of_buf(const struct buf *b)
-{
-    return slice_of(b->ptr, b->len);
-}
-
 /* Tells why a gateway cannot serve. */
 static void
 put_problem(struct json *j, struct slice cluster)

@@ -14,16 +14,12 @@ admin_events(struct call *c)
 
     for (size_t i = 0; i < 2; i++) {
         struct admin_prefix *p = prefix[i];
+        enum query_found found = admin_query(c, name[i], p->bytes, sizeof p->bytes, &p->len);
 
-        switch (admin_query(c, name[i], p->bytes, sizeof p->bytes, &p->len)) {
-        case QUERY_BAD:
+        if (found == QUERY_BAD) {
             return;
-        case QUERY_FOUND:
-            p->wanted = true;
-            break;
-        case QUERY_ABSENT:
-            break;
         }
+        p->wanted = found == QUERY_FOUND;
     }
     c->response->type = "text/event-stream";
     c->response->stream = true;

@@ -83,6 +83,12 @@ struct json_t *admin_body_object(struct call *c);
 
 /* -- commands ---------------------------------------------------------------------------------- */
 
+static inline struct slice
+slice_of_buf(const struct buf *b)
+{
+    return slice_of(b->ptr, b->len);
+}
+
 /* Returns the transport that has the client's rights. */
 const struct admin_backend *admin_backend_of(const struct call *c);
 /* Sends a command to this node. Returns false with an error response. */

@@ -43,12 +43,9 @@ admin_key_read(struct call *c, struct key *k)
     size_t len = 0;
 
     if (!c->route->key || c->tail.len == 0) {
-        switch (admin_query(c, "key", k->room, sizeof k->room, &len)) {
-        case QUERY_BAD:
+        /* An absent key is rejected below as an empty one. */
+        if (admin_query(c, "key", k->room, sizeof k->room, &len) == QUERY_BAD) {
             return false;
-        case QUERY_FOUND:
-        case QUERY_ABSENT: /* rejected below as an empty key */
-            break;
         }
     } else if (!uri_decode(c->tail, k->room, sizeof k->room, &len)) {
         admin_refuse(c->response, 400, "a key has 1 to %d bytes, and two hex digits after each %%",

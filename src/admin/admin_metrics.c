@@ -21,12 +21,6 @@ struct prom {
     bool failed; /* out of memory */
 };
 
-static struct slice
-slice_of_buf(const struct buf *b)
-{
-    return slice_of(b->ptr, b->len);
-}
-
 /* -- families and samples ---------------------------------------------------------------------- */
 
 static void
@@ -40,6 +34,8 @@ add_text(struct prom *p, const char *text)
 {
     add(p, slice_of(text, strlen(text)));
 }
+
+#define ADD_FORMAT(p, ...) ((p)->failed = (p)->failed || !buf_printf((p)->out, __VA_ARGS__))
 
 static void
 add_help(struct prom *p, const char *help)
@@ -78,24 +74,16 @@ family(struct prom *p, const char *metric)
             called = stem;
         }
     }
-    add_text(p, "# HELP magpie_");
-    add(p, called);
-    add_text(p, " ");
+    ADD_FORMAT(p, "# HELP magpie_%.*s ", (int)called.len, called.ptr);
     add_help(p, row->help);
-    add_text(p, "\n# TYPE magpie_");
-    add(p, called);
-    p->failed = p->failed || !buf_printf(p->out, " %s\n", type);
+    ADD_FORMAT(p, "\n# TYPE magpie_%.*s %s\n", (int)called.len, called.ptr, type);
 }
 
 static void
 sample(struct prom *p, struct slice name, struct slice value)
 {
     if (json_valid_number(value)) {
-        add_text(p, "magpie_");
-        add(p, name);
-        add_text(p, " ");
-        add(p, value);
-        add_text(p, "\n");
+        ADD_FORMAT(p, "magpie_%.*s %.*s\n", (int)name.len, name.ptr, (int)value.len, value.ptr);
     }
 }
 
@@ -167,9 +155,7 @@ put_link_fault(struct prom *p, struct slice peer, enum sync_fault fault)
     if (sync_fault_phrase(fault)) {
         add_text(p, "magpie_cluster_link_fault{peer=\"");
         add_label_value(p, peer);
-        add_text(p, "\",fault=\"");
-        add_text(p, sync_fault_word(fault));
-        add_text(p, "\"} 1\n");
+        ADD_FORMAT(p, "\",fault=\"%s\"} 1\n", sync_fault_word(fault));
     }
 }
 
@@ -202,10 +188,8 @@ put_slow_nodes(struct prom *p, struct slice rows)
         if (member_list_is_slow(&m) && !slice_eq(m.id, self) && json_valid_number(round_trip)) {
             add_text(p, "magpie_cluster_slow_node_seconds{peer=\"");
             add_label_value(p, m.name);
-            add_text(p, "\",demoted=\"");
-            add_text(p, member_list_is_demoted(&m) ? "yes\"} " : "no\"} ");
-            add(p, round_trip);
-            add_text(p, "\n");
+            ADD_FORMAT(p, "\",demoted=\"%s\"} %.*s\n", member_list_is_demoted(&m) ? "yes" : "no",
+                       (int)round_trip.len, round_trip.ptr);
         }
     }
 }
@@ -288,51 +272,7 @@ put_seconds(struct prom *p, struct slice usec)
     uint64_t n = 0;
 
     (void)num_parse_u64(usec, &n); /* 0 if invalid */
-    p->failed = p->failed || !buf_printf(p->out, "%.9g", (double)n / 1e6);
-}
-
-/* Writes the cumulative buckets, sum and count of one command type. */
-static void
-put_histogram(struct prom *p, struct slice rows, struct slice kind)
-{
-    struct slice count = stat_rows_find_of(rows, kind, "count"), rest = rows, name, value;
-    const int len = (int)kind.len;
-
-#define HISTOGRAM "magpie_command_duration_seconds"
-    while (stat_rows_next(&rest, &name, &value)) {
-        if (name.len > kind.len + 4 && memcmp(name.ptr, kind.ptr, kind.len) == 0 &&
-            memcmp(name.ptr + kind.len, ":le_", 4) == 0) {
-            p->failed = p->failed || !buf_printf(p->out, HISTOGRAM "_bucket{command=\"%.*s\",le=\"",
-                                                 len, kind.ptr);
-            put_seconds(p, slice_from(name, kind.len + 4));
-            p->failed = p->failed || !buf_printf(p->out, "\"} %.*s\n", (int)value.len, value.ptr);
-        }
-    }
-    p->failed =
-        p->failed ||
-        !buf_printf(p->out,
-                    HISTOGRAM "_bucket{command=\"%.*s\",le=\"+Inf\"} %.*s\n" HISTOGRAM
-                              "_count{command=\"%.*s\"} %.*s\n" HISTOGRAM "_sum{command=\"%.*s\"} ",
-                    len, kind.ptr, (int)count.len, count.ptr, len, kind.ptr, (int)count.len,
-                    count.ptr, len, kind.ptr);
-    put_seconds(p, stat_rows_find_of(rows, kind, "sum_us"));
-    add_text(p, "\n");
-#undef HISTOGRAM
-}
-
-static void
-put_latencies(struct prom *p, struct slice rows)
-{
-    struct slice rest = rows, name, value;
-
-    family(p, "command_duration_seconds");
-    while (stat_rows_next(&rest, &name, &value)) {
-        struct slice kind = slice_take(&name, ':');
-
-        if (slice_is(name, "count")) {
-            put_histogram(p, rows, kind);
-        }
-    }
+    ADD_FORMAT(p, "%.9g", (double)n / 1e6);
 }
 
 /* Finds the next row with this name prefix; *ret_rest is the rest of its name. */
@@ -349,32 +289,63 @@ next_with_prefix(struct slice *rows, struct slice prefix, struct slice *ret_rest
     return false;
 }
 
+/* Writes the rows KEYle_N, KEYcount and KEYsum_us as a histogram. label may be empty. */
+static void
+put_histogram(struct prom *p, struct slice rows, const char *key, const char *metric,
+              const char *label)
+{
+    const char *comma = *label ? "," : "", *open = *label ? "{" : "", *close = *label ? "}" : "";
+    struct slice rest = rows, name, value;
+    char row[48];
+
+    snprintf(row, sizeof row, "%sle_", key);
+    while (next_with_prefix(&rest, slice_of(row, strlen(row)), &name, &value)) {
+        ADD_FORMAT(p, "magpie_%s_bucket{%s%sle=\"", metric, label, comma);
+        put_seconds(p, name);
+        ADD_FORMAT(p, "\"} %.*s\n", (int)value.len, value.ptr);
+    }
+    snprintf(row, sizeof row, "%scount", key);
+    value = stat_rows_find(rows, row);
+    ADD_FORMAT(p, "magpie_%s_bucket{%s%sle=\"+Inf\"} %.*s\n", metric, label, comma, (int)value.len,
+               value.ptr);
+    ADD_FORMAT(p, "magpie_%s_count%s%s%s %.*s\n", metric, open, label, close, (int)value.len,
+               value.ptr);
+    ADD_FORMAT(p, "magpie_%s_sum%s%s%s ", metric, open, label, close);
+    snprintf(row, sizeof row, "%ssum_us", key);
+    put_seconds(p, stat_rows_find(rows, row));
+    add_text(p, "\n");
+}
+
+static void
+put_latencies(struct prom *p, struct slice rows)
+{
+    struct slice rest = rows, name, value;
+
+    family(p, "command_duration_seconds");
+    while (stat_rows_next(&rest, &name, &value)) {
+        struct slice kind = slice_take(&name, ':');
+        char key[32], label[48];
+
+        if (slice_is(name, "count")) {
+            snprintf(key, sizeof key, "%.*s:", (int)kind.len, kind.ptr);
+            snprintf(label, sizeof label, "command=\"%.*s\"", (int)kind.len, kind.ptr);
+            put_histogram(p, rows, key, "command_duration_seconds", label);
+        }
+    }
+}
+
 /* Exports the rows KEYcount, KEYsum_us and KEYle_N as a histogram. False if there are none. */
 static bool
 put_durations(struct prom *p, struct slice rows, const char *key, const char *metric)
 {
-    struct slice count, rest = rows, name, value;
     char row[32];
 
     snprintf(row, sizeof row, "%scount", key);
-    count = stat_rows_find(rows, row);
-    if (!json_valid_number(count)) {
+    if (!json_valid_number(stat_rows_find(rows, row))) {
         return false;
     }
     family(p, metric);
-    snprintf(row, sizeof row, "%sle_", key);
-    while (next_with_prefix(&rest, slice_of(row, strlen(row)), &name, &value)) {
-        p->failed = p->failed || !buf_printf(p->out, "magpie_%s_bucket{le=\"", metric);
-        put_seconds(p, name);
-        p->failed = p->failed || !buf_printf(p->out, "\"} %.*s\n", (int)value.len, value.ptr);
-    }
-    p->failed = p->failed ||
-                !buf_printf(p->out, "magpie_%s_bucket{le=\"+Inf\"} %.*s\nmagpie_%s_count %.*s\n"
-                            "magpie_%s_sum ", metric, (int)count.len, count.ptr, metric,
-                            (int)count.len, count.ptr, metric);
-    snprintf(row, sizeof row, "%ssum_us", key);
-    put_seconds(p, stat_rows_find(rows, row));
-    add_text(p, "\n");
+    put_histogram(p, rows, key, metric, "");
     return true;
 }
 
@@ -389,9 +360,7 @@ put_turns(struct prom *p, struct slice rows)
     }
     family(p, "turn_longest_seconds");
     while (next_with_prefix(&rows, SLICE("turn_longest_us:"), &name, &value)) {
-        add_text(p, "magpie_turn_longest_seconds{command=\"");
-        add(p, name);
-        add_text(p, "\"} ");
+        ADD_FORMAT(p, "magpie_turn_longest_seconds{command=\"%.*s\"} ", (int)name.len, name.ptr);
         put_seconds(p, value);
         add_text(p, "\n");
     }
@@ -417,8 +386,7 @@ put_prefix_family(struct prom *p, const struct prefix_report *report, const stru
         add(p, stat_table_family_name(row->metric));
         add_text(p, "{prefix=\"");
         add_label_value(p, slice_of(text, strlen(text)));
-        p->failed =
-            p->failed || !buf_printf(p->out, "\"} %.*f\n", m < PREFIX_READS ? 0 : 3, n->own[m]);
+        ADD_FORMAT(p, "\"} %.*f\n", m < PREFIX_READS ? 0 : 3, n->own[m]);
     }
 }
 
@@ -427,8 +395,8 @@ put_miss_causes(struct prom *p, const struct prefix_report *report)
 {
     family(p, "misses_per_second");
     for (enum prefix_cause c = PREFIX_EVICTED; c < PREFIX_CAUSES; c++) {
-        p->failed |= !buf_printf(p->out, "magpie_misses_per_second{cause=\"%s\"} %.3f\n",
-                                 prefix_report_cause(c), report->total[PREFIX_MISSES + c]);
+        ADD_FORMAT(p, "magpie_misses_per_second{cause=\"%s\"} %.3f\n", prefix_report_cause(c),
+                   report->total[PREFIX_MISSES + c]);
     }
     if (report->rows > 0) {
         family(p, "prefix_misses_per_second");
@@ -441,8 +409,8 @@ put_miss_causes(struct prom *p, const struct prefix_report *report)
         for (enum prefix_cause c = PREFIX_EVICTED; c < PREFIX_CAUSES; c++) {
             add_text(p, "magpie_prefix_misses_per_second{prefix=\"");
             add_label_value(p, slice_of(text, strlen(text)));
-            p->failed |= !buf_printf(p->out, "\",cause=\"%s\"} %.3f\n", prefix_report_cause(c),
-                                     n->own[PREFIX_MISSES + c]);
+            ADD_FORMAT(p, "\",cause=\"%s\"} %.3f\n", prefix_report_cause(c),
+                       n->own[PREFIX_MISSES + c]);
         }
     }
 }
@@ -471,16 +439,14 @@ put_prefixes(struct prom *p, struct call *c)
 
 /* -- the scrape -------------------------------------------------------------------------------- */
 
-/* Exports what "stats metrics" lacks about flash. latency: the rows of "stats latency". */
+/* Exports a group that the node may lack. */
 static void
-put_flash(struct prom *p, struct call *c, struct slice latency)
+put_optional(struct prom *p, struct call *c, const char *group)
 {
     struct buf rows = { 0 };
 
-    if (put_durations(p, latency, "flash_", "flash_read_duration_seconds")) {
-        admin_ask_optional(c, "stats flash", &rows);
-        put_exports(p, "stats flash", slice_of_buf(&rows));
-    }
+    admin_ask_optional(c, group, &rows);
+    put_exports(p, group, slice_of_buf(&rows));
     buf_free(&rows);
 }
 
@@ -537,11 +503,11 @@ put_finding(struct prom *p, const struct finding *f, const char *self)
 
     add_text(p, "magpie_finding{name=\"");
     add_label_value(p, slice_of(f->name, strlen(f->name)));
-    p->failed |= !buf_printf(p->out, "\",level=\"%s\",subject=\"", finding_level_word(f->level));
+    ADD_FORMAT(p, "\",level=\"%s\",subject=\"", finding_level_word(f->level));
     add_label_value(p, slice_of(f->subject, strlen(f->subject)));
     add_text(p, f->is_of_gateway ? "\",of=\"gateway " : "\",of=\"");
     add_label_value(p, slice_of(of, strlen(of)));
-    p->failed |= !buf_printf(p->out, "\",alert=\"%s\"} 1\n", alert);
+    ADD_FORMAT(p, "\",alert=\"%s\"} 1\n", alert);
 }
 
 /* Exports this server's findings, or on request those of the cluster. */
@@ -586,7 +552,7 @@ admin_metrics(struct call *c)
     struct slice accept = c->request->header[ADMIN_ACCEPT];
     struct prom p = { .out = &c->response->body };
     struct buf counted = { 0 }, general = { 0 }, latency = { 0 }, node = { 0 }, cluster = { 0 };
-    struct buf slabs = { 0 }, items = { 0 }, compression = { 0 }, sizing = { 0 };
+    struct buf slabs = { 0 }, items = { 0 };
 
     c->response->varies = true;
     p.open = accept.len >= sizeof word - 1 &&
@@ -595,8 +561,6 @@ admin_metrics(struct call *c)
         admin_ask_rows(c, "stats local", &general) &&
         admin_ask_rows(c, "stats slabs", &slabs) &&
         admin_ask_rows(c, "stats items", &items)) {
-        admin_ask_optional(c, "stats compression", &compression);
-        admin_ask_optional(c, "stats sizing", &sizing);
         admin_ask_optional(c, "stats latency", &latency);
         admin_ask_optional(c, "stats node", &node);
         admin_ask_optional(c, "stats cluster", &cluster);
@@ -610,12 +574,14 @@ admin_metrics(struct call *c)
         put_exports(&p, "stats cluster", slice_of_buf(&cluster));
         put_exports(&p, "stats slabs", slice_of_buf(&slabs));
         put_exports(&p, "stats items", slice_of_buf(&items));
-        put_exports(&p, "stats compression", slice_of_buf(&compression));
-        put_exports(&p, "stats sizing", slice_of_buf(&sizing));
+        put_optional(&p, c, "stats compression");
+        put_optional(&p, c, "stats sizing");
         if (latency.len > 0) {
             put_latencies(&p, slice_of_buf(&latency));
             put_turns(&p, slice_of_buf(&latency));
-            put_flash(&p, c, slice_of_buf(&latency));
+        }
+        if (put_durations(&p, slice_of_buf(&latency), "flash_", "flash_read_duration_seconds")) {
+            put_optional(&p, c, "stats flash"); /* what "stats metrics" lacks */
         }
         put_apps(&p, c, slice_of_buf(&cluster));
         put_prefixes(&p, c);
@@ -634,8 +600,6 @@ admin_metrics(struct call *c)
     buf_free(&general);
     buf_free(&slabs);
     buf_free(&items);
-    buf_free(&compression);
-    buf_free(&sizing);
     buf_free(&latency);
     buf_free(&node);
     buf_free(&cluster);

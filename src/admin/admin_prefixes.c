@@ -6,6 +6,7 @@
 #include "admin/admin_handler.h"
 #include "encoding/pool_sum.h"
 #include "encoding/prefix_report.h"
+#include <math.h>
 
 /* Adds a node's reply.  Returns NULL, or why it cannot.  is_hidden: this server hides keys. */
 typedef const char *report_add_fn(void *report, struct slice rows, bool is_hidden);
@@ -32,17 +33,6 @@ pools_add(void *report, struct slice rows, bool is_hidden)
     return pool_sum_add(report, rows) ? "its reply cannot be read" : NULL;
 }
 
-static void
-put_missing(struct json *j, struct slice name, const char *why)
-{
-    if (why) {
-        json_open(j, NULL, '{');
-        admin_json_text(j, "name", name);
-        json_put_text(j, "error", why);
-        json_close(j, '}');
-    }
-}
-
 /* Adds up the replies, and lists the members that give no figures.  Returns how many were asked. */
 static unsigned
 report_fill(const struct call *c, const struct admin_poll *p, report_add_fn *add, void *report,
@@ -50,6 +40,7 @@ report_fill(const struct call *c, const struct admin_poll *p, report_add_fn *add
 {
     unsigned asked = 0;
 
+    json_open(j, "missing", '[');
     for (const struct admin_reply *r = p->reply; r < p->reply + p->count; r++) {
         const char *why = r->status == 501 ? "it runs an older release" : "it does not answer";
 
@@ -57,20 +48,16 @@ report_fill(const struct call *c, const struct admin_poll *p, report_add_fn *add
             why = add(report, stat_lists_find(&r->rows, p->commands),
                       !r->is_self && c->admin->hides_keys);
         }
-        put_missing(j, r->member.name, r->is_skipped ? NULL : why);
+        if (why && !r->is_skipped) {
+            json_open(j, NULL, '{');
+            admin_json_text(j, "name", r->member.name);
+            json_put_text(j, "error", why);
+            json_close(j, '}');
+        }
         asked += !r->is_skipped;
     }
+    json_close(j, ']');
     return asked;
-}
-
-static void
-put_total(struct json *j, const char *name, double value, bool is_known)
-{
-    if (is_known) {
-        json_put_real(j, name, value, 0);
-    } else {
-        json_put_null(j, name);
-    }
 }
 
 void
@@ -83,16 +70,15 @@ admin_prefixes(struct call *c)
     if (admin_ask_rows(c, "stats cluster", &cluster) &&
         admin_poll_run(c, slice_of(cluster.ptr, cluster.len), &poll)) {
         struct json j = admin_json(c);
-        unsigned asked;
+        unsigned asked = report_fill(c, &poll, prefixes_add, &report, &j);
 
-        json_open(&j, "missing", '[');
-        asked = report_fill(c, &poll, prefixes_add, &report, &j);
-        json_close(&j, ']');
         j.failed = j.failed || !prefix_report_finish(&report);
         json_put_int(&j, "nodes", asked);
         json_put_bool(&j, "hidden", report.hidden > 0 && report.hidden == report.nodes);
-        put_total(&j, "distinct_keys", report.keys, asked > 0 && report.nodes == asked);
-        put_total(&j, "keys_with_copies", report.items, asked > 0 && report.nodes == asked);
+        bool is_known = asked > 0 && report.nodes == asked;
+
+        json_put_real(&j, "distinct_keys", is_known ? report.keys : (double)NAN, 0);
+        json_put_real(&j, "keys_with_copies", is_known ? report.items : (double)NAN, 0);
         prefix_report_json_misses(report.total, &j);
         prefix_report_json(&report, &j, "prefixes");
         admin_json_end(c, &j);
@@ -113,9 +99,7 @@ admin_pools(struct call *c)
         admin_poll_run(c, slice_of(cluster.ptr, cluster.len), &poll)) {
         struct json j = admin_json(c);
 
-        json_open(&j, "missing", '[');
         (void)report_fill(c, &poll, pools_add, &report, &j);
-        json_close(&j, ']');
         json_put_int(&j, "nodes", report.nodes);
         pool_sum_json(&report, &j, "pools");
         admin_json_end(c, &j);
