@@ -1,7 +1,10 @@
 #include "ctl/cli/copies_text.h"
 
+#include "base/json.h"
+#include "encoding/stat_rows.h"
 #include <stdio.h>
-#include <stdlib.h>
+
+#define SHARE_DIGITS_MAX 15
 
 enum copies_text_keys
 copies_text_parse(struct slice partial_copies)
@@ -32,16 +35,11 @@ copies_text_keys(enum copies_text_keys keys, uint64_t replicas, uint64_t nodes,
 bool
 copies_text_survival(struct slice surviving_hits, char out[COPIES_TEXT_MAX])
 {
-    char text[16], *end;
-    double share;
+    double share = stat_rows_real(surviving_hits);
     unsigned percent;
 
-    if (surviving_hits.len == 0 || surviving_hits.len >= sizeof text) {
-        return false;
-    }
-    snprintf(text, sizeof text, "%.*s", (int)surviving_hits.len, surviving_hits.ptr);
-    share = strtod(text, &end);
-    if (end != text + surviving_hits.len || !(share >= 0 && share <= 1)) {
+    if (surviving_hits.len > SHARE_DIGITS_MAX || !json_valid_number(surviving_hits) || share < 0 ||
+        share > 1) {
         return false;
     }
     percent = (unsigned)(share * 100 + 0.5);

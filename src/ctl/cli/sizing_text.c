@@ -79,15 +79,13 @@ void
 sizing_text_say(struct json *j, struct slice rows)
 {
     struct slice name, value;
-    char key[48];
 
     if (rows.len == 0) {
         return;
     }
     json_open(j, "sizing", '{');
     while (stat_rows_next(&rows, &name, &value)) {
-        snprintf(key, sizeof key, "%.*s", (int)name.len, name.ptr);
-        stat_json_put(j, key, slice_is(value, "-") ? SLICE("") : value);
+        stat_json_put_row(j, name, value);
     }
     json_close(j, '}');
 }

@@ -11,7 +11,6 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #define PROGRAM  "magpied"
@@ -155,7 +154,6 @@ spawn_is_alive(struct spawn *s, struct err_detail *d)
 void
 spawn_end(struct spawn *s, int signal)
 {
-    const struct timespec pause = { .tv_nsec = 10000000 };
     usec_t until = clock_now() + TIMEOUT;
 
     if (s->pid != 0) {
@@ -164,7 +162,7 @@ spawn_end(struct spawn *s, int signal)
             if (clock_now() > until) {
                 kill(s->pid, SIGKILL);
             }
-            nanosleep(&pause, NULL);
+            usleep(10 * USEC_PER_MSEC);
         }
     }
     if (s->log) {

@@ -21,7 +21,7 @@
 #include "findings/cluster_rules.h"
 #include "types/sync_fault.h"
 #include <stdio.h>
-#include <time.h>
+#include <unistd.h>
 
 #define ASK_EVERY (250 * USEC_PER_MSEC)
 #define WAIT_MAX  86400 /* seconds */
@@ -443,7 +443,6 @@ round_say(const struct round *r, bool all, struct err_detail *d)
 err_t
 cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    const struct timespec pause = { .tv_nsec = ASK_EVERY * 1000 };
     struct round r = round_of(&c->link, &c->members);
     uint32_t wait;
     usec_t until;
@@ -460,7 +459,7 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
             interrupt_came()) {
             break;
         }
-        nanosleep(&pause, NULL);
+        usleep(ASK_EVERY);
     }
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         e = round_say(&r, all, d);

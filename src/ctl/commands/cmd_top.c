@@ -3,6 +3,7 @@
  *
  * Tested in t/system/ctl.py and t/integration/shell_terminal.py.
  */
+#include "base/array.h"
 #include "ctl/cli/app_sum.h"
 #include "ctl/cli/member_poll.h"
 #include "ctl/cli/output.h"
@@ -35,7 +36,7 @@ struct place {
 struct top {
     struct subcommand_call *call;
     struct place           *place;
-    size_t                  places;
+    size_t                  places, room;
     char                    asked[CLUSTER_NAME_MAX]; /* fallback source of the member list */
     struct top_load         load;
     struct app_sum          apps;
@@ -71,11 +72,9 @@ place_find(struct top *t, struct slice client)
             return &t->place[i];
         }
     }
-    p = realloc(t->place, (t->places + 1) * sizeof *p);
-    if (!p) {
+    if (!array_reserve(&t->place, &t->room, t->places, sizeof *p)) {
         return NULL;
     }
-    t->place = p;
     p = &t->place[t->places++];
     *p = (struct place){ .is_listed = false };
     snprintf(p->client, sizeof p->client, "%.*s", (int)client.len, client.ptr);
