@@ -1,10 +1,11 @@
 #include "node/stats/setup_findings.h"
 #include "cluster/view.h"
 #include "encoding/stat_rows.h"
+#include "node/auth/auth.h"
 #include "node/core/gateway_table.h"
 #include "node/core/tenant.h"
 #include "node/flash/flash.h"
-#include "node/stats/login_findings.h"
+#include "settings/login_names.h"
 #include "settings/pools_warning.h"
 #include "settings/write_level.h"
 #include "store/store_pools.h"
@@ -13,6 +14,74 @@
 #include <stdio.h>
 
 #define RESERVED_MAX 0.85f /* of a node; the rest is for the hash table, and for other keys */
+
+static void
+users_check(struct finding_list *l, const struct node *n, bool names_operators)
+{
+    struct slice rest = login_names_text(auth_users(n->auth));
+    struct login_name user;
+
+    while (login_names_take_listed(&rest, &user)) {
+        if (login_names_list_has(rest.ptr, user.name)) {
+            continue; /* it has a further password */
+        }
+        enum tenant_state state = tenant_state_of(n, user.name, SLICE(""));
+
+        if (state == TENANT_UNNAMED || (state == TENANT_NONE && names_operators)) {
+            finding_list_add(
+                l, state == TENANT_NONE ? FINDING_login_unrestricted : FINDING_login_without_rights,
+                0, "%.*s", FINDING_LIST_ARG(user.name));
+        }
+    }
+}
+
+static void
+tenants_check(struct finding_list *l, const struct node *n, const struct node_rights_table *t)
+{
+    bool is_disputed = t->is_revoked;
+
+    for (unsigned i = 0; i <= RIGHTS_NEWS_ASKED; i++) {
+        is_disputed |= t->asked[i] != NULL;
+    }
+    for (unsigned i = 0; is_disputed && i < t->in_force->tenant_count; i++) {
+        if (tenant_is_narrowed(n, t->in_force->tenant[i].name)) {
+            finding_list_add(l, FINDING_tenant_narrowed, 0, "%.*s",
+                             FINDING_LIST_ARG(t->in_force->tenant[i].name));
+        }
+    }
+}
+
+/* Reports logins that may have other rights than the operator intends. */
+static void
+logins_check(struct finding_list *l, const struct node *n)
+{
+    const struct node_rights_table *t = node_rights_table(n);
+    struct slice forced = tenant_of_gateway(n), operators = login_names_text(t->operators);
+    struct login_name name;
+
+    if (forced.len > 0 && tenant_state_of(n, SLICE(""), forced) == TENANT_UNNAMED) {
+        finding_list_add(l, FINDING_tenant_unnamed, 0, "%.*s", FINDING_LIST_ARG(forced));
+    }
+    if (t->in_force != NULL && !l->is_gateway) {
+        tenants_check(l, n, t);
+    }
+    if (n->auth == NULL || t->names == NULL || !t->knows_pools) {
+        return;
+    }
+    bool is_closed = strncmp(t->names, LOGIN_NAMES_CLOSED, strlen(LOGIN_NAMES_CLOSED)) == 0;
+    bool is_open = !is_closed && forced.len == 0;
+
+    finding_list_add_if(l, FINDING_operators_missing, is_closed && t->operators == NULL);
+    if (is_open && auth_users(n->auth) == NULL) {
+        finding_list_add(l, FINDING_login_unrestricted, 0, "of any other SASL user");
+    }
+    users_check(l, n, is_open);
+    while (login_names_take_listed(&operators, &name)) {
+        if (auth_has_removed(n->auth, name.name)) {
+            finding_list_add(l, FINDING_operator_unknown, 0, "%.*s", FINDING_LIST_ARG(name.name));
+        }
+    }
+}
 
 static void
 rights_check(struct finding_list *l, const struct worker *w)
@@ -31,7 +100,7 @@ rights_check(struct finding_list *l, const struct worker *w)
                         has_older && pools != NULL && pools->tenant_count > 0);
     finding_list_add_if(l, l->is_gateway ? FINDING_gateway_unrestricted : FINDING_node_unrestricted,
                         tenant_is_bypassed(n));
-    login_findings_add(l, n);
+    logins_check(l, n);
     for (unsigned id = 0; asked != NULL && id < asked->id_count; id++) {
         if (pools_warning_of(asked, id, &outer)) {
             finding_list_add(l, FINDING_pool_without_tenants, 0, "%s\t%s", asked->pool[id].name,

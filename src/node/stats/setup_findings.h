@@ -1,7 +1,8 @@
 /*
  * setup_findings.h - finds valid settings that do not fit the node's machine, files or cluster.
  *
- * The worker's thread.  Tested in t/system/setup_warnings.py and t/cluster/rights.py.
+ * The worker's thread.  Tested in t/system/setup_warnings.py, t/cluster/rights.py and
+ * t/cluster/login_rights.py.
  */
 #pragma once
 #include "findings/finding_list.h"
