@@ -25,10 +25,7 @@ field_take(struct slice *text, char separator)
     while (text->len > 0 && text->ptr[0] == separator) {
         *text = slice_from(*text, 1);
     }
-    field = slice_of(text->ptr, 0);
-    while (field.len < text->len && text->ptr[field.len] != separator) {
-        field.len++;
-    }
+    field = slice_before(*text, separator);
     *text = slice_from(*text, field.len);
     return field;
 }

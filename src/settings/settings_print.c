@@ -259,33 +259,18 @@ option_print(const struct setting *row, char *out, size_t size)
 static bool
 words_wrap(struct buf *out, size_t column, const char *text)
 {
-    bool first = true;
-
-    while (*text != '\0') {
+    for (bool is_first = true; *text != '\0'; is_first = false) {
         size_t len = strcspn(text, " ");
-        bool   fits = column + 1 + len <= HELP_WIDTH;
-        bool   added;
+        bool   wraps = is_first ? column >= HELP_COLUMN : column + 1 + len > HELP_WIDTH;
 
-        if (first) {
-            size_t pad = column < HELP_COLUMN ? HELP_COLUMN - column : 0;
+        column = wraps ? 0 : column;
+        size_t blanks = column < HELP_COLUMN ? HELP_COLUMN - column : 1;
 
-            added = column < HELP_COLUMN ? buf_printf(out, "%*s", (int)pad, "")
-                                         : buf_printf(out, "\n%*s", HELP_COLUMN, "");
-            column = HELP_COLUMN;
-        } else if (fits) {
-            added = buf_add(out, " ", 1);
-            column++;
-        } else {
-            added = buf_printf(out, "\n%*s", HELP_COLUMN, "");
-            column = HELP_COLUMN;
-        }
-        if (!added || !buf_add(out, text, len)) {
+        if (!buf_printf(out, "%s%*s%.*s", wraps ? "\n" : "", (int)blanks, "", (int)len, text)) {
             return false;
         }
-        first = false;
-        column += len;
-        text += len;
-        text += strspn(text, " ");
+        column += blanks + len;
+        text += len + strspn(text + len, " ");
     }
     return buf_add(out, "\n", 1);
 }
@@ -323,36 +308,27 @@ other_name(const struct setting *row)
 static bool
 row_help(struct buf *out, const struct setting *row)
 {
-    char        option[80];
-    char        text[512];
+    char        option[80], text[512], short_form[128] = "";
     const char *alone = "", *other = other_name(row);
-    size_t      len;
+    size_t      len = option_print(row, option, sizeof option);
     int         n;
 
-    option_print(row, option, sizeof option);
     if (row->alone != NULL && row->letter == 'v') {
         alone = " Each -v adds one.";
     } else if (row->alone != NULL) {
         alone = strcmp(row->alone, "no") == 0 ? " The short option turns it off." : "";
     }
-    n = snprintf(text, sizeof text, "%s%s%s%s%s", row->help, alone, other != NULL ? " Also --" : "",
-                 other != NULL ? other : "", other != NULL ? "." : "");
-    assert(n > 0 && (size_t)n < sizeof text);
-    len = (size_t)n;
     if (row->word != NULL) {
-        n = snprintf(text + len, sizeof text - len, " Also -o %s%s.", row->word, unit_words(row));
-        assert(n > 0 && (size_t)n < sizeof text - len);
-        len += (size_t)n;
+        snprintf(short_form, sizeof short_form, " Also -o %s%s.", row->word, unit_words(row));
     } else if (row->letter != 0 && *unit_words(row) != '\0') {
-        n = snprintf(text + len, sizeof text - len, " A plain number is%s.", unit_words(row));
-        assert(n > 0 && (size_t)n < sizeof text - len);
-        len += (size_t)n;
+        snprintf(short_form, sizeof short_form, " A plain number is%s.", unit_words(row));
     }
-    if (*row->def != '\0') {
-        n = snprintf(text + len, sizeof text - len, " Default: %s", row->def);
-        assert(n > 0 && (size_t)n < sizeof text - len);
-    }
-    return buf_add(out, option, strlen(option)) && words_wrap(out, strlen(option), text);
+    n = snprintf(text, sizeof text, "%s%s%s%s%s%s%s%s", row->help, alone,
+                 other != NULL ? " Also --" : "", other != NULL ? other : "",
+                 other != NULL ? "." : "", short_form, *row->def != '\0' ? " Default: " : "",
+                 row->def);
+    assert(n > 0 && (size_t)n < sizeof text);
+    return buf_add(out, option, len) && words_wrap(out, len, text);
 }
 
 /* A section's options under its title. */

@@ -279,8 +279,7 @@ idle_value_check(const char *word, enum word_value wants, const char *value, str
 {
     struct slice name = slice_of(word, strlen(word)), none = { 0 };
     char room[2 * NUM_PRINT_MAX];
-    size_t digits;
-    uint64_t n;
+    uint32_t n;
 
     if (wants == WORD_ALONE || wants == WORD_MAYBE) {
         return ERR_OK;
@@ -289,9 +288,7 @@ idle_value_check(const char *word, enum word_value wants, const char *value, str
         return memcached_errors_set(d, ERR_INVALID, MC_ERROR_WORD_MISSING, name, none);
     }
     value = number_trim(value, room, sizeof room);
-    digits = strspn(value, "0123456789");
-    if (digits == 0 || value[digits] != '\0' || !num_parse_u64(slice_of(value, digits), &n) ||
-        n > UINT32_MAX) {
+    if (!num_token_u32(slice_of(value, strlen(value)), &n)) {
         return memcached_errors_set(d, ERR_INVALID, MC_ERROR_WORD_UNREADABLE, name, none);
     }
     return ERR_OK;
