@@ -15,21 +15,11 @@ login_fail(struct client *d)
 static enum reply_code
 plain_check(struct client *d, struct slice message)
 {
-    const char *first = memchr(message.ptr, '\0', message.len), *second;
-    struct slice identity, name, password;
+    struct slice password = message;
+    struct slice identity = slice_take(&password, '\0'), name = slice_take(&password, '\0');
+    bool has_both_nuls = identity.len + name.len + password.len + 2 == message.len;
 
-    if (!first) {
-        return login_fail(d);
-    }
-    identity = slice_of(message.ptr, (size_t)(first - message.ptr));
-    name = slice_from(message, identity.len + 1);
-    second = memchr(name.ptr, '\0', name.len);
-    if (!second) {
-        return login_fail(d);
-    }
-    name.len = (size_t)(second - name.ptr);
-    password = slice_from(message, identity.len + name.len + 2);
-    if (memchr(password.ptr, '\0', password.len) ||
+    if (!has_both_nuls || memchr(password.ptr, '\0', password.len) ||
         (identity.len > 0 && !slice_eq(identity, name))) {
         return login_fail(d);
     }
