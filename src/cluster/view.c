@@ -55,9 +55,7 @@ nodes_add_unknown(struct view *v, const struct ring_entries *ops)
 {
     uint16_t known = v->count;
 
-    for (uint32_t i = 0; i < ring_entries_count(ops); i++) {
-        const struct ring_entry *op = ring_entries_at(ops, i);
-
+    for (const struct ring_entry *op = NULL; ring_entries_next(ops, &op);) {
         if (op->kind == RING_ENTRY_MEMBER && node_find(v, known, op->node) == VIEW_NO_NODE) {
             assert(v->count < VIEW_NO_NODE);
             v->node[v->count++] = node_unknown(op);
@@ -70,10 +68,8 @@ latest_stamp(const struct ring_entries *ops)
 {
     usec_t latest = 0;
 
-    for (uint32_t i = 0; i < ring_entries_count(ops); i++) {
-        usec_t stamp = ring_entries_at(ops, i)->stamp;
-
-        latest = stamp > latest ? stamp : latest;
+    for (const struct ring_entry *op = NULL; ring_entries_next(ops, &op);) {
+        latest = op->stamp > latest ? op->stamp : latest;
     }
     return latest;
 }
