@@ -33,7 +33,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define TOMBSTONE_LIFE 60u /* seconds; the default in a cluster */
 
 /* The I/O buffers use whole cache lines, for fast kernel copies. The slack after rx lets parsers
  * read whole words. */
@@ -152,15 +151,6 @@ static bool
 node_is_alone(const struct settings *s)
 {
     return !settings_has_cluster(s);
-}
-
-/* Seconds. In a cluster, a tombstone must outlive any record in flight. */
-static unsigned
-node_tombstone_life(const struct settings *s)
-{
-    return s->store.tombstone_life == 0 && !node_is_alone(s)
-               ? TOMBSTONE_LIFE
-               : (unsigned)(s->store.tombstone_life / USEC_PER_SEC);
 }
 
 static enum store_kept

@@ -69,7 +69,7 @@ shown_take(struct store_ctx *c, struct item *it, struct shown *ret)
     }
     if (ret->record.tombstone) {
         if (ret->record.expires <= c->sec + 1) { /* the receiver must keep it too */
-            ret->record.expires = c->sec + s->config.tombstone_life;
+            ret->record.expires = c->sec + TUNED(s, tombstone_life);
         }
         return;
     }

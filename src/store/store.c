@@ -89,6 +89,9 @@ store_tune(struct store *s, const struct store_tuning *t)
     TUNE(temporary_ttl, t->temporary_ttl);
     TUNE(compress, t->compress);
     TUNE(items_max, t->items_max);
+    TUNE(tombstone_life, t->tombstone_life != 0 && s->config.tombstone_life != 0
+                             ? t->tombstone_life
+                             : s->config.tombstone_life);
 #undef TUNE
     evict_rank_set_limit(s, atomic_load_explicit(&s->slab.limit, memory_order_relaxed));
 }

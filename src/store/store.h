@@ -52,6 +52,7 @@ struct store_tuning {
     uint32_t temporary_ttl;
     bool compress;      /* store_compress() makes room */
     uint64_t items_max; /* most items held; 0: no limit. store_tick() evicts down to a lower one */
+    unsigned tombstone_life; /* seconds, in a store that has tombstones; 0: as in its config */
 };
 
 /* The memory for copies from other nodes' replies: kept_values.h. */

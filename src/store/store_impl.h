@@ -188,7 +188,7 @@ struct reclaim {
 struct tuning {
     _Atomic bool moves, moves_eager, crawler, flat, compress;
     _Atomic double move_ratio;
-    _Atomic unsigned move_window, window_percent;
+    _Atomic unsigned move_window, window_percent, tombstone_life;
     _Atomic usec_t crawler_sleep;
     _Atomic uint32_t crawler_max, temporary_ttl;
     _Atomic uint64_t items_max;

@@ -116,6 +116,9 @@ enum store_merged store_merge(struct store_ctx *c, struct store_record *record);
  */
 enum store_merged store_merge_lock(struct store_ctx *c, struct store_record *record,
                                    struct store_txn *t);
+/* Merges a record from outside the cluster, of any age, into the locked key. It is STORE_PURGED if
+ * a newer one was removed. needs_proof: also if the store cannot rule that out. */
+enum store_merged store_import(struct store_txn *t, struct store_record *record, bool needs_proof);
 
 /* Removes the key's item or tombstone from this node if its version is at most newest. Leaves
  * no tombstone. Returns true if it removed one. */

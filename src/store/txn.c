@@ -548,7 +548,7 @@ static void
 txn_bury(struct store_txn *t)
 {
     struct store_ctx *c = t->ctx;
-    struct store_spec spec = { .key = t->key, .expires = c->sec + c->store->config.tombstone_life };
+    struct store_spec spec = { .key = t->key, .expires = c->sec + TUNED(c->store, tombstone_life) };
     struct item *it = tombstone_gc_has_room(c->store) ? item_make(c, &spec, 0) : NULL;
     uint64_t v = store_next_version(c, t->raw != NULL ? item_load_version(t->raw) : 0);
 

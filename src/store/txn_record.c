@@ -45,7 +45,7 @@ absence_version(struct store_txn *t)
 static struct store_record
 absence_record(const struct store_txn *t, uint64_t version)
 {
-    unsigned life = t->ctx->store->config.tombstone_life;
+    unsigned life = TUNED(t->ctx->store, tombstone_life);
 
     return (struct store_record){ .key = t->key,
                                   .expires = t->ctx->sec + (life != 0 ? life : 1),

@@ -17,6 +17,7 @@ struct copy_check {
     FILE *file;                  /* keys that the target has stored or refused */
     struct buf batch;            /* keys that it has not answered yet */
     unsigned too_large;          /* further items of the batch, which were not sent */
+    bool is_takeover;            /* clients use the target, and doubtful copies must be refused */
     struct err_detail complaint; /* the first error for a single item */
 };
 

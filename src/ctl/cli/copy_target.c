@@ -89,7 +89,7 @@ copy_target_write(struct copy_target *t, struct slice part, struct err_detail *d
 /* Uses "add" where it can: in memcached and older releases, a refused "ms" removes the value, even
  * in add mode. Those ignore the last word, and take the 32-bit time. */
 static bool
-command_write(struct buf *out, const struct copy_item *item)
+command_write(struct buf *out, const struct copy_item *item, bool is_restore)
 {
     const struct keylist_key *key = &item->key;
     long long exptime = item->ttl < 0 ? 0 : server_request_ttl(item->ttl);
@@ -107,7 +107,8 @@ command_write(struct buf *out, const struct copy_item *item)
                                  : buf_printf(out, " MV E%llu%s", (unsigned long long)item->version,
                                               item->is_stale ? " I" : ""));
     }
-    return ok && buf_printf(out, " " META_RESTORE_WORD "%lld\r\n", exptime);
+    return ok && (!is_restore || buf_printf(out, " " META_RESTORE_WORD "%lld", exptime)) &&
+           buf_printf(out, "\r\n");
 }
 
 err_t
@@ -119,7 +120,8 @@ copy_target_begin_item(struct copy_target *t, const struct copy_item *item, stru
         return ERR_OK;
     }
     t->count++;
-    return command_write(&t->out, item) && copy_check_add(&t->check, &item->key, item->ttl)
+    return command_write(&t->out, item, !t->check.is_takeover) &&
+                   copy_check_add(&t->check, &item->key, item->ttl)
                ? ERR_OK
                : err_set(d, ERR_NOMEM, "out of memory for requests");
 }

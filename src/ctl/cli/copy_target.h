@@ -1,5 +1,5 @@
 /*
- * copy_target.h - sends batches of items to a server, for warm-from and restore.
+ * copy_target.h - sends batches of items to a server, for copy_run.h and restore.
  *
  * No item replaces a newer value. Values are taken in pieces, so memory use is constant.
  * copy_check.h reads the replies. Tested in t/system/warm.py, aside.py and backup.py.

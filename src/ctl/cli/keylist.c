@@ -1,4 +1,6 @@
 #include "ctl/cli/keylist.h"
+#include "base/num.h"
+#include "encoding/tokenize.h"
 #include "encoding/uri.h"
 #include <assert.h>
 #include <errno.h>
@@ -14,13 +16,16 @@
 /*
  * Dump commands, best first. "hash" lists each key once; "all" misses keys that move between LRU
  * lists meanwhile. But a memcached without mgdump holds item locks while a "hash" dump waits for
- * the network, which blocks its clients.
+ * the network, which blocks its clients. The server of a takeover has none.
  */
 static const struct keylist_dump {
     const char *ask, *begin, *end;
     bool        meta; /* true if keys are percent-encoded and followed by metadata */
 } dumps[] = {
     { "lru_crawler mgdump hash\r\n", "mg ", "EN", false }, /* since 1.6.19 */
+    { "lru_crawler metadump all\r\n", "key=", "END", true },
+}, dated_dumps[] = {
+    { "lru_crawler metadump hash\r\n", "key=", "END", true },
     { "lru_crawler metadump all\r\n", "key=", "END", true },
 };
 static const struct keylist_dump pages = { "scan_keys ", "KEY ", "END 0", false };
@@ -159,6 +164,20 @@ line_parse(const struct keylist_dump *dump, struct slice line, char room[KEY_MAX
     return true;
 }
 
+/* Returns the value of "la=", or 0. */
+static uint64_t
+line_last_use(struct slice line)
+{
+    uint64_t time;
+
+    for (struct slice word; (word = token_next(&line)).len > 0;) {
+        if (slice_begins(word, SLICE("la=")) && num_parse_u64(slice_from(word, 3), &time)) {
+            return time;
+        }
+    }
+    return 0;
+}
+
 /* Counts the line. Returns true if it has a key with the prefix. */
 static bool
 line_take(struct keylist *k, struct slice line, struct keylist_key *ret)
@@ -184,6 +203,7 @@ line_take(struct keylist *k, struct slice line, struct keylist_key *ret)
     if (!is_plain && ret->form == KEYLIST_PLAIN) {
         ret->form = KEYLIST_UNKNOWN;
     }
+    k->last_use = k->is_dated ? line_last_use(line) : 0;
     k->count++;
     return true;
 }
@@ -226,7 +246,8 @@ dump_begin(struct keylist *k, struct text_client *l, struct slice *line, struct 
         return pages_turn(l, line, true, d);
     }
     for (size_t i = 0; i < sizeof dumps / sizeof *dumps; i++) {
-        err_t e = text_client_send(l, slice_of(dumps[i].ask, strlen(dumps[i].ask)), d);
+        k->dump = k->is_dated ? &dated_dumps[i] : &dumps[i];
+        err_t e = text_client_send(l, slice_of(k->dump->ask, strlen(k->dump->ask)), d);
 
         e = e ? e : text_client_line(l, line, d);
         if (e) {
@@ -234,7 +255,6 @@ dump_begin(struct keylist *k, struct text_client *l, struct slice *line, struct 
         }
         if (!slice_is(*line, "ERROR") && !slice_begins(*line, SLICE("BADCLASS")) &&
             !slice_begins(*line, SLICE("CLIENT_ERROR bad command"))) {
-            k->dump = &dumps[i];
             return slice_is(*line, "OK") ? text_client_line(l, line, d) : ERR_OK;
         }
     }

@@ -45,6 +45,8 @@ struct keylist {
     uint64_t     odd;    /* lines without a key that a meta command can address */
     bool         takes_long; /* false: a key is odd if its base64 exceeds KEY_MAX */
     bool         is_paged;   /* true: asks with scan_keys, which may repeat a key */
+    bool         is_dated;   /* true: keylist_receive() sets last_use */
+    uint64_t     last_use;   /* Unix time on the server; 0: unknown */
     bool         open_end; /* true if the dump ended by timeout, without an end marker */
     const struct keylist_dump *dump; /* the dump command in use */
 };

@@ -42,6 +42,8 @@ enum subcommand_option {
     SUBCOMMAND_EVERY = 16384,
     SUBCOMMAND_LIMIT = 32768,
     SUBCOMMAND_NO_COUNT = 1 << 24,
+    SUBCOMMAND_MOVE = 1 << 29, /* --move and --used-within */
+    SUBCOMMAND_RESUME = 1 << 30,
     /* Allowed with every subcommand. */
     SUBCOMMAND_JSON = 1 << 16,
     SUBCOMMAND_SERVER = 1 << 17,
@@ -80,6 +82,7 @@ struct subcommand_call {
     /* Values of options; NULL if not given. */
     const char *ttl, *rate, *prefix, *wait, *count, *nodes, *port, *keys, *every, *limit;
     const char *server, *timeout;
+    const char *move, *used_within;
     struct connector_options way;
 };
 

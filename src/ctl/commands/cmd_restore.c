@@ -7,6 +7,7 @@
  */
 #include "ctl/cli/copy_target.h"
 #include "ctl/cli/interrupt.h"
+#include "ctl/cli/stat_query.h"
 #include "ctl/commands/backup_stream.h"
 #include "ctl/commands/commands.h"
 #include "disk/backup_file.h"
@@ -29,6 +30,7 @@ struct restoring {
     struct copy_progress_line line;
     bool has_begun;  /* items may have been sent */
     bool is_damaged; /* the source */
+    bool had_items;  /* the target */
     err_t error;     /* the first fatal error within a scan */
     struct err_detail detail;
 };
@@ -39,7 +41,14 @@ static err_t
 target_open(struct restoring *r, const char *spare, struct err_detail *d)
 {
     err_t e = r->is_dry ? ERR_OK : copy_target_connect(&r->target, d);
+    struct buf rows = { 0 };
 
+    if (!e && !r->is_dry && !stat_query_ask(r->target.link, "stats", &rows, d)) {
+        /* After a flush, a server counts items that it no longer serves. */
+        r->had_items = stat_query_number(stat_query_of(&rows), "curr_items") > 0 &&
+                       stat_query_number(stat_query_of(&rows), "cmd_flush") == 0;
+    }
+    buf_free(&rows);
     e = e || r->is_dry ? e : copy_check_open(&r->target.check, spare, d);
     r->has_begun = !e;
     return e;
@@ -295,6 +304,17 @@ cmd_restore_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
     }
     if (!e && r.tally.copied + r.tally.present + r.tally.gone + r.tally.failed == 0) {
         cmd_delete_prefix_hint(c->prefix);
+    }
+    if (is_file && (r.had_items || r.tally.present > 0)) {
+        fprintf(stderr,
+                "magpiectl: %s has kept the items that it had; they are outdated if the source has "
+                "changed or deleted them; to rule that out, run \"magpiectl flush\" and restore "
+                "again\n",
+                c->link.address);
+    } else if (!is_file && !r.is_dry && r.tally.copied > 0) {
+        fputs("magpiectl: keys that were deleted after these files were written may be back; "
+              "remove those that must not be outdated with \"magpiectl delete --prefix\"\n",
+              stderr);
     }
     if (r.target.check.complaint.text[0] != '\0') {
         fprintf(stderr, "magpiectl: %s\n", r.target.check.complaint.text);

@@ -71,6 +71,10 @@ const struct subcommand command_table_rows[] = {
     { "warm-from", "Items", 1, 1, SUBCOMMAND_RATE | SUBCOMMAND_PREFIX | SUBCOMMAND_DRY_RUN, false,
       WORDS_NODE, " ADDR [OPTION]...", "copy missing items from another server",
       cmd_warm_from_run },
+    { "takeover", "Items", 1, 1,
+      SUBCOMMAND_MOVE | SUBCOMMAND_RESUME | SUBCOMMAND_RATE | SUBCOMMAND_PREFIX, false, WORDS_ANY,
+      " ADDR --move COMMAND [OPTION]...",
+      "move a memcached's clients to the cluster, and then its items", cmd_takeover_run },
 
     { "status", "Monitor", 0, 0, 0, false, WORDS_ANY, "", "show a summary of the server's health",
       cmd_status_run },

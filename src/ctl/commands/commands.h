@@ -171,6 +171,10 @@ err_t cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret,
 /* Reconnects and checks once. True if the cluster has settled with this many nodes in its ring. */
 bool cmd_sync_status_is_settled(struct text_client *l, size_t nodes);
 
+/* -- cmd_takeover.c ---------------------------------------------------------------------------- */
+
+err_t cmd_takeover_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+
 /* -- cmd_top.c --------------------------------------------------------------------------------- */
 
 err_t cmd_top_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);

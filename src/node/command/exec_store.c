@@ -467,8 +467,8 @@ put_run_redis(struct exec_ctx *x, const struct command *c, const struct put *p, 
     put_run(x, c, p, item, r, true);
 }
 
-/* Restores a value from a backup (magpiectl restore) with its original version (flag E), unless
- * a newer version is known. Flag I marks it as stale. */
+/* Stores a value with the version of flag E, unless the key has changed since, or may have. A
+ * restore from files accepts that doubt, because they are old. Flag I marks the value as stale. */
 static __attribute__((cold, noinline)) void
 put_merge(struct exec_ctx *x, const struct command *c, const struct put *p, struct item **item,
           struct reply *r)
@@ -491,13 +491,19 @@ put_merge(struct exec_ctx *x, const struct command *c, const struct put *p, stru
         r->code = RPL_META_VERSION; /* it would push this node's versions ahead */
         return;
     }
-    *item = NULL;
-    enum store_merged merged = store_merge_lock(w->ctx, &record, &t);
-    r->code = merged == STORE_MERGED ? RPL_STORED : RPL_NOT_STORED;
-    if (merged != STORE_FUTURE) {
+    bool needs_proof = !meta_is_restore(c);
+    bool has_lost_notes = w->view && (w->view->orphans || record.version < w->orphaned_at);
+
+    store_lock_fields(w->ctx, c->key, c->hash, &t);
+    r->has_item = !(needs_proof && has_lost_notes) &&
+                  store_import(&t, &record, needs_proof) == STORE_MERGED;
+    if (r->has_item) {
         replicate_unlock(x, &t);
+    } else {
+        store_unlock(&t); /* no client has taken the key for absent */
     }
-    r->has_item = merged == STORE_MERGED;
+    *item = record.item;
+    r->code = r->has_item ? RPL_STORED : RPL_NOT_STORED;
     r->cas = record.version;
     r->client_flags = record.client_flags;
     put_count(w, p, r->code, class_id);

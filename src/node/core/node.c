@@ -4,6 +4,16 @@
 #include "store/store.h"
 #include "store/store_pools.h"
 
+#define TOMBSTONE_LIFE 60u /* seconds; the default in a cluster */
+
+unsigned
+node_tombstone_life(const struct settings *s)
+{
+    usec_t life = SETTINGS_LIVE(s->store.tombstone_life);
+
+    return life == 0 && settings_has_cluster(s) ? TOMBSTONE_LIFE : (unsigned)(life / USEC_PER_SEC);
+}
+
 struct store_tuning
 node_tuning(const struct settings *s)
 {
@@ -29,6 +39,7 @@ node_tuning(const struct settings *s)
                               : 0,
         .compress = SETTINGS_LIVE(t->compression) == SETTINGS_COMPRESSION_AUTO,
         .items_max = (uint64_t)SETTINGS_LIVE(t->max_items),
+        .tombstone_life = node_tombstone_life(s),
         .temporary_ttl =
             SETTINGS_LIVE(t->temp_lru) ? (uint32_t)SETTINGS_LIVE(t->temporary_ttl) : 0,
     };

@@ -261,6 +261,8 @@ node_rights_table(const struct node *n)
 
 /* Returns the current values of the store's LIVE settings. */
 struct store_tuning node_tuning(const struct settings *s);
+/* Returns seconds. In a cluster, a tombstone must outlive any record in flight. */
+unsigned node_tombstone_life(const struct settings *s);
 /* Applies the LIVE settings to the store. node_config.h calls it. Any thread. */
 void node_tune(struct node *n);
 

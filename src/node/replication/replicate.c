@@ -367,9 +367,7 @@ replicate_miss(struct exec_ctx *x, struct store_txn *t)
     const struct worker *w = x->worker;
     struct exec_ctx unawaited;
 
-    /* An owner that has never been full lacks only keys that are gone everywhere. */
-    if (!w->view || !store_has_been_full(w->node->store) ||
-        !view_lacks(w->view, w->view->self, t->key, t->hash, true)) {
+    if (!w->view || !view_lacks(w->view, w->view->self, t->key, t->hash, true)) {
         store_unlock(t);
         return;
     }

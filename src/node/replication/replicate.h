@@ -32,7 +32,7 @@ void replicate_touch(struct exec_ctx *x, struct store_txn *t);
 /* The same for deleting a key that is absent here, but may exist on replicas. */
 void replicate_delete(struct exec_ctx *x, struct store_txn *t);
 /* The same for a command that would have changed the key, had it been here. Its client takes the
- * key for absent, so a value that only another node has must not come back. */
+ * key for absent, so a value that only another node or a takeover has must not come back. */
 void replicate_miss(struct exec_ctx *x, struct store_txn *t);
 
 /* Ends a transaction. Costs one test on a single node without a write-ahead log. */

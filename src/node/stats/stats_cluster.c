@@ -14,6 +14,7 @@
 #include "node/stats/memory_used.h"
 #include "node/stats/stats.h"
 #include "store/store_census.h"
+#include "store/store_replication.h"
 #include "node/stats/survival.h"
 #include "node/stats/sync_verdict.h"
 

@@ -74,7 +74,7 @@ shape_is_same(const struct store *s, const struct restart_shape *had, struct err
     }
     if (had->no_cas != now.no_cas) {
         what = "CAS support (-C)";
-    } else if (had->tombstone_life != now.tombstone_life) {
+    } else if ((had->tombstone_life == 0) != (now.tombstone_life == 0)) {
         what = "tombstone lifetime (tombstone_life, or cluster mode)";
     } else if (memcmp(&had->classes, &now.classes, sizeof now.classes) != 0) {
         what = "the sizes of chunks (-f, -n, slab_sizes, slab_chunk_max)";

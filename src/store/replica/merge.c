@@ -220,6 +220,20 @@ store_merge_lock(struct store_ctx *c, struct store_record *record, struct store_
 }
 
 enum store_merged
+store_import(struct store_txn *t, struct store_record *record, bool needs_proof)
+{
+    record->as_of = record->version + 1; /* evictions of its own batch cast no doubt */
+    enum tombstone_gc_verdict verdict = tombstone_gc_judge(t->ctx->store, t->hash, record);
+    bool is_refused = verdict == RECORD_OUTDATED || (needs_proof && verdict == RECORD_IN_DOUBT);
+
+    store_observe_version(t->ctx, record->version);
+    enum store_merged ret = is_refused ? STORE_PURGED : txn_merge(t, record);
+
+    t->changed = ret == STORE_MERGED;
+    return ret;
+}
+
+enum store_merged
 store_merge(struct store_ctx *c, struct store_record *record)
 {
     struct store_txn t;

@@ -32,7 +32,7 @@ versions_in(usec_t time)
 static usec_t
 transit_time(const struct store *s)
 {
-    return s->config.tombstone_life * USEC_PER_SEC + s->config.clock_ahead_max;
+    return TUNED(s, tombstone_life) * USEC_PER_SEC + s->config.clock_ahead_max;
 }
 
 struct removal_note

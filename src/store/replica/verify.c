@@ -257,7 +257,7 @@ store_tombstone_over(const struct store_ctx *c, struct slice key, uint64_t versi
 {
     return (struct store_record){ .key = key,
                                   .version = version < RECORD_VERSION_MAX ? version + 1 : version,
-                                  .expires = c->sec + c->store->config.tombstone_life,
+                                  .expires = c->sec + TUNED(c->store, tombstone_life),
                                   .tombstone = true };
 }
 

@@ -1,0 +1,294 @@
+/*
+ * cmd_takeover.c - moves a memcached's clients to a cluster, and then its items.
+ *
+ * All copies get one version from before the move. So whatever a client writes, deletes or flushes
+ * after the move is newer, and wins in the merge. That holds only while no client writes to the
+ * old server, so the run watches its counters. Tested in t/cluster/takeover.py.
+ */
+#include "ctl/cli/copy_run.h"
+#include "ctl/cli/key_recency.h"
+#include "ctl/cli/output.h"
+#include "ctl/cli/server_request.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/commands/commands.h"
+#include "ctl/commands/takeover_check.h"
+#include "settings/settings.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define USED_WITHIN   "24h"
+#define CLOCK_POLL    (NSEC_PER_SEC / 10)
+#define CLOCK_POLLS   300
+#define IN_FLIGHT     (NSEC_PER_SEC / 5) /* the old server may still run what it has received */
+#define QUIET_MIN     (NSEC_PER_SEC / 2) /* without a command, before the copy begins */
+#define WATCH_EVERY   NSEC_PER_SEC
+#define ITEMS_PER_SEC 20000 /* a cautious estimate */
+
+/* The old server's statistics. */
+struct old_server {
+    uint64_t pid, time, items, bytes, reads, writes;
+    nsec_t asked_at;
+};
+
+struct takeover {
+    struct copy_run run; /* first: its steps get the takeover from it */
+    struct subcommand_call *call;
+    struct takeover_mark mark;
+    struct takeover_nodes nodes;
+    struct key_recency recency;
+    struct old_server old;
+    bool is_split; /* clients use both caches */
+};
+
+/* Uses a connection of its own, because replies are due on that of the copy. */
+static err_t
+old_ask(struct takeover *t, struct err_detail *d)
+{
+    const struct text_client *from = &t->run.from;
+    struct text_client link = { .address = NULL };
+    struct buf rows = { 0 };
+    err_t e = text_client_open(&link, from->way, from->address, from->timeout, d);
+
+    e = e ? e : stat_query_ask(&link, "stats", &rows, d);
+    struct slice s = stat_query_of(&rows);
+
+    if (!e && t->old.pid != 0 && t->old.pid != stat_query_number(s, "pid")) {
+        e = err_set(d, ERR_DENIED,
+                    "another process answers at %s; the old server must keep running, and the "
+                    "move must leave it reachable there",
+                    from->address);
+    } else if (!e) {
+        t->old = (struct old_server){ stat_query_number(s, "pid"),
+                                      stat_query_number(s, "time"),
+                                      stat_query_number(s, "curr_items"),
+                                      stat_query_number(s, "bytes"),
+                                      stat_query_number(s, "cmd_get"),
+                                      copy_run_writes(s),
+                                      clock_nsec() };
+    }
+    text_client_close(&link);
+    buf_free(&rows);
+    return e;
+}
+
+/* Fails if the old server has got a write since the move, or any read beyond that count. */
+static err_t
+old_watch(struct takeover *t, uint64_t reads_max, struct err_detail *d)
+{
+    err_t e = old_ask(t, d);
+
+    t->is_split = !e && (t->old.writes != t->mark.writes || t->old.reads > reads_max);
+    return !t->is_split ? e
+                        : err_set(d, ERR_DENIED,
+                                  "%s has got commands after the move, so clients use two caches "
+                                  "and can read outdated values; cut those clients off, and then "
+                                  "flush the cluster",
+                                  t->run.from.address);
+}
+
+/* -- the move ---------------------------------------------------------------------------------- */
+
+static uint64_t
+seconds_used(const struct takeover *t)
+{
+    uint64_t now = (uint64_t)(clock_wall() / USEC_PER_SEC);
+
+    return t->mark.stage >= TAKEOVER_BEGUN && now > t->mark.time ? now - t->mark.time : 0;
+}
+
+static err_t
+duration_check(const struct takeover *t, struct err_detail *d)
+{
+    uint64_t rate = t->run.target.pace.rate;
+    uint64_t need =
+        seconds_used(t) + 1 + t->old.items / ITEMS_PER_SEC + (rate ? 2 * t->old.bytes / rate : 0);
+
+    return need <= t->nodes.tombstone_life
+               ? ERR_OK
+               : err_set(d, ERR_DENIED,
+                         "the takeover may need %" PRIu64 " s, but deletes are remembered for %"
+                         PRIu64 " s; run: magpiectl config set --all tombstone_life=%" PRIu64 "h",
+                         need, t->nodes.tombstone_life, need / 1800 + 1);
+}
+
+/* A node whose clock lags would give a client's write a lower version than the copies have. */
+static err_t
+clocks_await(struct takeover *t, struct err_detail *d)
+{
+    err_t e = ERR_OK;
+
+    for (unsigned polls = 0; !e && t->nodes.clock <= t->mark.version; polls++) {
+        if (polls == CLOCK_POLLS) {
+            return err_set(d, ERR_TIMEOUT, "a node's clock is far behind; set it, then --resume");
+        }
+        copy_pace_sleep(CLOCK_POLL);
+        e = takeover_check_nodes(t->call, &t->nodes, d);
+    }
+    return e;
+}
+
+/* The command's output goes to standard error, so that ours stays JSON. */
+static err_t
+command_run(const char *command, struct err_detail *d)
+{
+    struct buf script = { 0 };
+    /* NOLINTNEXTLINE(cert-env33-c): the operator has given this command for the shell */
+    bool ok = buf_printf(&script, "exec >&2\n%s%c", command, '\0') && system(script.ptr) == 0;
+
+    buf_free(&script);
+    return ok ? ERR_OK
+              : err_set(d, ERR_DENIED,
+                        "the command of --move has failed, and nothing was copied; mend it, and "
+                        "add --resume; if it has moved some clients, cut off the rest and flush");
+}
+
+static err_t
+clients_move(struct takeover *t, struct err_detail *d)
+{
+    err_t e = duration_check(t, d);
+
+    if (!e && t->mark.stage != TAKEOVER_BEGUN) {
+        e = takeover_mark_begin(&t->mark, &t->call->link, d);
+    }
+    e = e ? e : clocks_await(t, d);
+    e = e ? e : command_run(t->call->move, d);
+    if (!e) {
+        copy_pace_sleep(IN_FLIGHT);
+        e = old_ask(t, d);
+        t->mark.writes = t->old.writes;
+    }
+    return e;
+}
+
+/* -- the copy ---------------------------------------------------------------------------------- */
+
+static err_t
+keys_list(struct copy_run *w, struct err_detail *d)
+{
+    struct takeover *t = (struct takeover *)w;
+    err_t e = copy_target_greet(w->target.link, d); /* the move may have cut this link too */
+
+    if (!e && t->mark.stage != TAKEOVER_MOVED) {
+        e = takeover_mark_moved(&t->mark, w->target.link, d);
+    }
+    e = e ? e : copy_target_greet(&w->from, d);
+    t->recency.now = t->old.time;
+    return e ? e : key_recency_list(&w->list, &w->from, &t->recency, d);
+}
+
+/* A cluster that has lost all its items has also lost its notes on deletes. */
+static err_t
+batch_guard(struct copy_run *w, struct err_detail *d)
+{
+    struct takeover *t = (struct takeover *)w;
+    struct takeover_mark mark = t->mark;
+    err_t e = takeover_mark_read(&mark, w->target.link, d);
+
+    if (!e && mark.stage == TAKEOVER_NO_KEY) {
+        return err_set(d, ERR_DENIED,
+                       "the cluster was flushed or has lost %.60s; the clients have moved, and the "
+                       "keys that are left only miss",
+                       mark.key);
+    }
+    return e || clock_nsec() - t->old.asked_at < WATCH_EVERY ? e : old_watch(t, UINT64_MAX, d);
+}
+
+static err_t
+summary_print(const struct takeover *t, struct err_detail *d)
+{
+    const struct copy_progress *n = &t->run.tally;
+    const char *within = t->call->used_within ? t->call->used_within : USED_WITHIN;
+    struct output s;
+
+    if ((t->call->given & SUBCOMMAND_JSON) == 0) {
+        printf("copied       %" PRIu64 "\nchanged      %" PRIu64 ", %sleft as they are\n"
+               "unused       %" PRIu64 ", not read or written for %s\n"
+               "gone         %" PRIu64 ", expired or about to\nfailed       %" PRIu64 "\n",
+               n->copied, n->present,
+               t->call->given & SUBCOMMAND_RESUME ? "or copied before; " : "", t->recency.unused,
+               within, n->gone, n->failed);
+        return ERR_OK;
+    }
+    output_begin(&s);
+    json_put_int(&s.json, "copied", (int64_t)n->copied);
+    json_put_int(&s.json, "changed", (int64_t)n->present);
+    json_put_int(&s.json, "unused", (int64_t)t->recency.unused);
+    json_put_int(&s.json, "gone", (int64_t)n->gone);
+    json_put_int(&s.json, "failed", (int64_t)n->failed);
+    json_put_int(&s.json, "bytes", (int64_t)n->bytes);
+    return output_end(&s, d);
+}
+
+static err_t
+items_copy(struct takeover *t, struct err_detail *d)
+{
+    err_t e = copy_run_list(&t->run, keys_list, d);
+    nsec_t quiet = clock_nsec() - t->old.asked_at;
+
+    copy_pace_sleep(e || quiet > QUIET_MIN ? 0 : QUIET_MIN - quiet);
+    e = e ? e : old_watch(t, t->old.reads, d); /* from now on, the copy reads too */
+    if (e) {
+        return e;
+    }
+    if ((t->call->given & SUBCOMMAND_JSON) == 0) {
+        puts("moved        the old server gets no more commands");
+        fflush(stdout);
+    }
+    t->run.version = t->mark.version;
+    e = copy_run_copy(&t->run, d);
+    e = e ? e : old_watch(t, UINT64_MAX, d);
+    e = e ? e : summary_print(t, d);
+    if (!e && t->run.tally.present > 0 && seconds_used(t) > t->nodes.tombstone_life) {
+        return err_set(d, ERR_DENIED,
+                       "the takeover has outlasted tombstone_life, so the cluster may have refused "
+                       "unchanged keys; they count as changed, and only miss");
+    }
+    return e;
+}
+
+static err_t
+options_read(struct takeover *t, const struct subcommand_call *c, struct err_detail *d)
+{
+    const char *within = c->used_within ? c->used_within : USED_WITHIN;
+    int64_t usec;
+
+    if (!settings_parse_amount(SETTING_TYPE_USEC, within, &usec) || usec < USEC_PER_SEC ||
+        usec / USEC_PER_SEC > UINT32_MAX) {
+        return err_set(d, ERR_INVALID, "--used-within %.40s: expected a time such as 2h", within);
+    }
+    t->recency.age_max = (uint64_t)(usec / USEC_PER_SEC);
+    if (snprintf(t->mark.key, sizeof t->mark.key, "%s" TAKEOVER_MARK_KEY,
+                 c->prefix ? c->prefix : "") > (int)KEY_MAX) {
+        return err_set(d, ERR_INVALID, "--prefix is too long");
+    }
+    return server_request_check(t->mark.key, "--prefix", d);
+}
+
+err_t
+cmd_takeover_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct takeover t = { .run = { .guard = batch_guard, .target.check.is_takeover = true },
+                          .call = c };
+    err_t e = options_read(&t, c, d);
+
+    e = e ? e : copy_run_open(&t.run, c, d);
+    e = e ? e : takeover_check_nodes(c, &t.nodes, d);
+    e = e ? e : takeover_check_source(&t.run.from, &t.mark, d);
+    e = e ? e : takeover_check_target(c, &t.mark, d);
+    e = e ? e : old_ask(&t, d);
+    e = e || t.mark.stage == TAKEOVER_MOVED ? e : clients_move(&t, d);
+    e = e ? e : items_copy(&t, d);
+    copy_run_close(&t.run);
+    if (t.is_split) {
+        fprintf(stderr, "magpiectl: %s\n", d->text);
+        *ret = SUBCOMMAND_NO;
+        return ERR_OK;
+    }
+    if (t.mark.stage >= TAKEOVER_BEGUN &&
+        (e == ERR_IO || e == ERR_TIMEOUT || (!e && t.run.tally.failed > 0))) {
+        fputs("magpiectl: the same command with --resume tries again\n", stderr);
+    }
+    *ret = t.run.tally.failed > 0 ? SUBCOMMAND_FAILED : SUBCOMMAND_OK;
+    return e;
+}

@@ -1,0 +1,25 @@
+/*
+ * takeover_check.h - refuses a takeover that could leave outdated values, before anything moves.
+ *
+ * Tested in t/cluster/takeover.py.
+ */
+#pragma once
+#include "ctl/cli/subcommand.h"
+#include "ctl/commands/takeover_mark.h"
+
+/* The lowest figures of the nodes that serve. */
+struct takeover_nodes {
+    uint64_t clock;          /* a version; all later writes have a higher one */
+    uint64_t tombstone_life; /* seconds */
+};
+
+/* Fails unless the call's server is in a cluster whose nodes all answer and can judge a copy. */
+MUST_CHECK err_t takeover_check_nodes(struct subcommand_call *c, struct takeover_nodes *ret,
+                                      struct err_detail *d);
+/* Fails unless the old server can list its keys. Sets m->server to its name. */
+MUST_CHECK err_t takeover_check_source(struct text_client *l, struct takeover_mark *m,
+                                       struct err_detail *d);
+/* Reads the mark. Fails if the target may hold outdated values, or if the options do not fit the
+ * stage. May reconnect c->link. */
+MUST_CHECK err_t takeover_check_target(struct subcommand_call *c, struct takeover_mark *m,
+                                       struct err_detail *d);

@@ -1,0 +1,110 @@
+#include "ctl/commands/takeover_mark.h"
+#include "base/num.h"
+#include "ctl/cli/server_request.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#define VALUE_BYTES_MAX (1u << 20)
+
+static err_t
+reply_refuse(const struct takeover_mark *m, struct text_client *l, struct slice line,
+             struct err_detail *d)
+{
+    return err_set(d, slice_is(server_request_word(line, 0), "SERVER_ERROR") ? ERR_IO : ERR_DENIED,
+                   "%s does not serve the key %.60s: %.*s", l->address, m->key,
+                   (int)(line.len < 100 ? line.len : 100), line.ptr);
+}
+
+/* Any client may have written the line. */
+static void
+line_take(struct takeover_mark *m, struct slice line)
+{
+    if (!slice_is(server_request_word(line, 0), m->server)) {
+        return;
+    }
+    bool is_whole = num_parse_u64(server_request_word(line, 1), &m->version) &&
+                    num_parse_u64(server_request_word(line, 2), &m->time);
+
+    m->version = is_whole ? m->version : 0;
+    m->stage =
+        num_parse_u64(server_request_word(line, 3), &m->writes) ? TAKEOVER_MOVED : TAKEOVER_BEGUN;
+}
+
+err_t
+takeover_mark_read(struct takeover_mark *m, struct text_client *l, struct err_detail *d)
+{
+    struct slice line, rest;
+    uint32_t size;
+    err_t e = server_request_line(l, &line, d, "mg %s v", m->key);
+
+    m->stage = TAKEOVER_NO_KEY;
+    if (e || slice_is(line, "EN")) {
+        return e;
+    }
+    if (!slice_is(server_request_word(line, 0), "VA") ||
+        !num_parse_u32(server_request_word(line, 1), &size) || size > VALUE_BYTES_MAX) {
+        return reply_refuse(m, l, line, d);
+    }
+    m->stage = TAKEOVER_UNNAMED;
+    e = text_client_bytes(l, size + 2, &rest, d);
+    for (const char *end; !e && (end = memchr(rest.ptr, '\n', rest.len)) != NULL;) {
+        line_take(m, slice_of(rest.ptr, (size_t)(end - rest.ptr)));
+        rest = slice_from(rest, (size_t)(end - rest.ptr) + 1);
+    }
+    return e;
+}
+
+static err_t
+text_append(const struct takeover_mark *m, struct text_client *l, const char *text,
+            uint64_t *ret_version, struct err_detail *d)
+{
+    struct slice line;
+    err_t e = server_request_line(l, &line, d, "ms %s %zu MA N0 c\r\n%s", m->key, strlen(text), text);
+
+    if (e) {
+        return e;
+    }
+    struct slice cas = server_request_word(line, 1);
+
+    return slice_is(server_request_word(line, 0), "HD") &&
+                   num_parse_u64(slice_from(cas, cas.len > 0), ret_version)
+               ? ERR_OK
+               : reply_refuse(m, l, line, d);
+}
+
+static err_t
+line_append(struct takeover_mark *m, struct text_client *l, enum takeover_stage stage,
+            struct err_detail *d)
+{
+    char line[sizeof m->server + 80], writes[24] = "";
+    uint64_t ignored;
+
+    if (stage == TAKEOVER_MOVED) {
+        snprintf(writes, sizeof writes, " %" PRIu64, m->writes);
+    }
+    snprintf(line, sizeof line, "%s %" PRIu64 " %" PRIu64 "%s\n", m->server, m->version, m->time,
+             writes);
+    err_t e = text_append(m, l, line, &ignored, d);
+
+    m->stage = e ? m->stage : stage;
+    return e;
+}
+
+err_t
+takeover_mark_begin(struct takeover_mark *m, struct text_client *l, struct err_detail *d)
+{
+    m->time = (uint64_t)(clock_wall() / USEC_PER_SEC);
+    err_t e = text_append(m, l, "\n", &m->version, d);
+
+    if (!e && m->version == 0) {
+        return err_set(d, ERR_DENIED, "%s has cas=no; a takeover needs cas values", l->address);
+    }
+    return e ? e : line_append(m, l, TAKEOVER_BEGUN, d);
+}
+
+err_t
+takeover_mark_moved(struct takeover_mark *m, struct text_client *l, struct err_detail *d)
+{
+    return line_append(m, l, TAKEOVER_MOVED, d);
+}

@@ -1,0 +1,39 @@
+/*
+ * takeover_mark.h - keeps the record of takeovers in a key of the target cluster.
+ *
+ * The value has lines "SERVER VERSION TIME [WRITES]". They are only appended, so takeovers may run
+ * side by side, and a server's last line counts. A flush removes the record with the copies.
+ * Tested in t/cluster/takeover.py.
+ */
+#pragma once
+#include "net/client/text_client.h"
+#include "types/limits.h"
+
+#define TAKEOVER_MARK_KEY "magpie:takeover"
+
+enum takeover_stage {
+    TAKEOVER_NO_KEY,
+    TAKEOVER_UNNAMED, /* no line names the server */
+    TAKEOVER_BEGUN,   /* its clients may have moved */
+    TAKEOVER_MOVED,
+};
+
+struct takeover_mark {
+    char key[KEY_MAX + 1];
+    char server[300]; /* its name, which must outlast its restart; no blanks */
+    enum takeover_stage stage;
+    uint64_t version; /* from before the move */
+    uint64_t time;    /* Unix time of that version */
+    uint64_t writes;  /* TAKEOVER_MOVED: the server's copy_run_writes() after the move */
+};
+
+/* All return ERR_IO if the cluster cannot serve the key now. */
+/* Sets the members after `server`. */
+MUST_CHECK err_t takeover_mark_read(struct takeover_mark *m, struct text_client *l,
+                                    struct err_detail *d);
+/* Takes the version of a write to the key, and appends the line of TAKEOVER_BEGUN. */
+MUST_CHECK err_t takeover_mark_begin(struct takeover_mark *m, struct text_client *l,
+                                     struct err_detail *d);
+/* Appends the line of TAKEOVER_MOVED. */
+MUST_CHECK err_t takeover_mark_moved(struct takeover_mark *m, struct text_client *l,
+                                     struct err_detail *d);

@@ -1,0 +1,122 @@
+#!/usr/bin/python3
+"""A takeover brings no deleted key back when notes are forgotten or lost, or a clock is ahead.
+
+Arguments name the scenarios to run.
+"""
+
+import os
+import sys
+import time
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import tap  # noqa: E402
+import tenant_gateways  # noqa: E402
+from cluster import option  # noqa: E402
+from machines import Machines, read, records, run, store, write  # noqa: E402
+from server import Server  # noqa: E402
+from takeovers import DONE, begun, sends, takeover, words  # noqa: E402
+from warming import MEMCACHED  # noqa: E402
+
+VALUES, DELETED = records(b"key", 600, b"x" * 100), records(b"key", 300, None)
+
+
+def version_now(node):
+    with node.conn() as conn:
+        return int(conn.ask(b"ms mark 1 c\r\nx\r\n").split(b" c")[1])
+
+
+def offered(node, keys, version, more=b""):
+    """Returns the keys that "ms MV" stores."""
+    with node.conn() as conn:
+        conn.send(b"".join(b"ms %s 1 MV E%d%s\r\nx\r\n" % (key, version, more) for key in keys))
+        return [key for key in keys if conn.line() == b"HD\r\n"]
+
+
+def deletes_outlast_their_tombstones():
+    with Machines(3, tombstone_life="1s") as forgets, Machines(3, tombstone_life="1s") as keeps:
+        tap.is_(keeps.node(0).ctl("config", "set", "--all", "tombstone_life=1h")[0], DONE,
+                "tombstone_life is live")
+        versions = {}
+        for c in forgets, keeps:
+            c.synced()
+            versions[c] = version_now(c.node(0))
+            store(c.node(0), DELETED)
+        # Nodes forget nothing for a minute after a member has joined. A later note drops old ones.
+        count = iter(range(10 ** 6))
+        forgets.until(lambda: time.sleep(1) or write(forgets.node(0), VALUES, ttl=1) and
+                      write(forgets.node(0), records(b"more%d" % next(count), 3000, None)) and
+                      not offered(forgets.node(0), records(b"probe%d" % next(count), 30),
+                                  versions[forgets]), "old versions are refused", 240)
+        for c in forgets, keeps:
+            tap.is_(offered(c.node(0), DELETED, versions[c]), [], "no deleted key comes back")
+        others = list(records(b"other"))
+        tap.is_(offered(keeps.node(0), others, versions[keeps]), others, "a longer life takes others")
+        tap.is_(offered(forgets.node(0), others, versions[forgets], b" Lrestore=0"), others,
+                "a restore of old files works")
+
+
+def with_a_crash(replicas, disks):
+    """Returns the unchanged keys that arrive if a node crashes and returns before the copy."""
+    with Machines(3, replicas=replicas, disks=disks, write_level="all", tombstone_life="1h") as c:
+        c.synced()
+        version = version_now(c.node(0))
+        store(c.node(0), DELETED)
+        c.kill(1)
+        c.agree()
+        tap.is_(offered(c.node(0), DELETED, version), [], "no key is back while the node is dead")
+        c.restart(1)
+        c.synced()
+        tap.is_(offered(c.node(0), DELETED, version), [], "nor after its return")
+        return len(offered(c.node(0), records(b"same", 1000), version))
+
+
+def notes_outlast_a_crash():
+    for disks in False, True:
+        tap.is_(with_a_crash(2, disks), 1000, "unchanged keys arrive")
+
+
+def lost_notes_refuse_copies():
+    tap.between(with_a_crash(1, False), 0, 700, "the node that has lost its notes takes no copy")
+
+
+def flush_during_the_copy():
+    with Machines(3, tombstone_life="1h") as c, Server(program=MEMCACHED) as old:
+        c.synced()
+        write(old, records(b"key", 3000, b"x" * 100))
+        process = begun(words(c.node(0), old, "--move", "true", "--rate", "100k"))
+        c.node(1).ctl("flush")
+        said = process.communicate()[0]
+        tap.ok(process.returncode != DONE and "flushed" in said, "the run stops", said)
+        tap.is_(set(read(c.node(0), records(b"key", 3000)).values()), {None}, "no key is back")
+
+
+def clock_of_one_node_is_ahead():
+    for ahead in range(3):
+        with Machines(3, clocks={ahead: 3}) as c, Server(program=MEMCACHED) as old:
+            c.synced()
+            write(old, VALUES)
+            move = sends(c.node(0), b"".join(b"delete %s\r\n" % key for key in DELETED))
+            tap.is_(takeover(c.node(0), old, "--move", move)[0], DONE, "it ends well")
+            tap.is_(read(c.node(0), VALUES), {**VALUES, **DELETED}, "each delete wins")
+
+
+def tenant_takes_over_beside_others():
+    with tenant_gateways.cluster(3) as (_, c):
+        keys = option("cluster_keys", tenant_gateways.derive("shop"))
+        for prefix, setting, options in ((b"", ["--key-prefix=shop:a:"], ()),
+                                         (b"shop:b:", [], ("--prefix", "shop:b:"))):
+            with c.gateway(keys, *setting) as gateway, Server(program=MEMCACHED) as old:
+                tenant_gateways.stores(gateway, prefix + b"probe")
+                write(gateway, {prefix + b"probe": None})
+                values = records(prefix + b"key")
+                write(old, values)
+                result = takeover(gateway, old, "--move", "true", *options)
+                tap.is_(result[0], DONE, "the keys of other tenants do not count", result)
+                tap.is_(read(gateway, values), values, "its keys arrive")
+
+
+run([deletes_outlast_their_tombstones, notes_outlast_a_crash, lost_notes_refuse_copies,
+     flush_during_the_copy, clock_of_one_node_is_ahead, tenant_takes_over_beside_others],
+    sys.argv[1:])
