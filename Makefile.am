@@ -16,8 +16,7 @@ EXTRA_DIST = $(OTHER_FILES) $(PAGE_FILES) .clang-format .clang-tidy .dockerignor
 	bootstrap build-aux/list-sources build-aux/list-sources.awk compose.yaml contrib debian \
 	build-aux/find-commit build-aux/link-stamped \
 	eslint.config.js ruff.toml systemd/magpied.service.in $(SYSTEMD_SOCKETS)
-dist_doc_DATA = CONTRIBUTING.md COPYING NEWS README.md SECURITY.md systemd/magpied-gateway.conf \
-	contrib/takeover.nft
+dist_doc_DATA = CONTRIBUTING.md COPYING NEWS README.md SECURITY.md systemd/magpied-gateway.conf
 
 include $(top_srcdir)/build-aux/sources.am
 include $(top_srcdir)/doc/docs.am

@@ -5,18 +5,19 @@ The command of --move stands in for the clients.  t/integration/takeover_load.py
 """
 
 import os
+import subprocess
 import sys
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from cluster import Cluster  # noqa: E402
+from cluster import CTL, Cluster  # noqa: E402
 from fake_servers import Fake  # noqa: E402
-from machines import read, records, write  # noqa: E402
+from machines import Load, read, records, write  # noqa: E402
 from server import Server, program_exists  # noqa: E402
 from takeovers import DONE, FAILED, SPLIT, USAGE, begun, sends, takeover, words  # noqa: E402
-from warming import MEMCACHED, item  # noqa: E402
+from warming import MEMCACHED, item, warm  # noqa: E402
 
 NEVER = "--move", "echo THE MOVE HAS RUN"
 # Each leaves its client thinking that the key is absent.
@@ -106,13 +107,24 @@ def recent_keys_come_first(gateway, _):
     tap.is_(asked, sorted(ages, key=ages.get)[:-1], "the others are read by their last use")
 
 
+def other_copies_warn(gateway, old):
+    write(old, records(b"key", 300, b"x" * 100))
+    with Load(lambda _: write(old, {b"key-1": b"new"})):
+        said = warm(gateway, old.port, "--rate", "64k")[2]
+    tap.ok("still write" in said and "takeover" in said, "warm-from of a server in use", said)
+    write(gateway, records(b"key", 300, None) | {b"other": b"1"})
+    script = "'{0}' -s 127.0.0.1:{1} backup - | '{0}' -s 127.0.0.1:{2} restore -"
+    said = subprocess.getoutput(script.format(CTL, gateway.port, old.port))
+    tap.ok("outdated" in said and "flush" in said, "restore into a server with items", said)
+
+
 def main():
     program_exists()
     with Cluster(3, "-t", "2") as c, c.gateway() as gateway:
         c.rest()
         for test in (changes_win_over_the_copy, client_that_stays_ends_the_run,
                      interrupted_run_resumes, slips_are_refused_before_the_move,
-                     recent_keys_come_first):
+                     recent_keys_come_first, other_copies_warn):
             if tap.is_wanted(test):
                 tap.is_(gateway.ctl("flush")[0], DONE, "flush")
                 with Server(program=MEMCACHED) as old:

@@ -89,7 +89,7 @@ def migration(home):
     if not has("memcached"):
         return
     port = free_row(2)
-    convert, save, swap, load, swap_back = pages.blocks("doc/migrating.md", "console")
+    convert, save, swap, load, swap_back = pages.blocks("doc/migrating.md", "console")[-5:]
     read = "$ magpiectl -s 127.0.0.1:11211 get key3\nvalue3\n"
     setup = SYSTEMCTL + """mkdir /etc/magpie; systemctl enable memcached
         for i in 1 2 3; do magpiectl -s 127.0.0.1:11211 set key$i value$i; done"""

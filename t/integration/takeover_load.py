@@ -19,7 +19,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import pages  # noqa: E402
 import tap  # noqa: E402
 from cluster import CTL, Cluster  # noqa: E402
-from machines import Load  # noqa: E402
+from machines import Load, records, write  # noqa: E402
 from network import Network  # noqa: E402
 from server import DEADLINE, Server, program_exists, wait_until  # noqa: E402
 from takeovers import DONE, FAILED, begun  # noqa: E402
@@ -159,11 +159,24 @@ def there_and_back_and_there(net):
                     % (a.name, a.hits, a.errors))
 
 
+def example_runs_as_printed(net):
+    example, = (text for text in pages.blocks("doc/migrating.md", "console") if "--move" in text)
+    with Cluster(1, hosts=["10.77.0.100"]) as c, \
+            c.gateway("-p", 11311) as gateway, \
+            Server("-p", 11211, program=MEMCACHED) as old:
+        c.rest()
+        assert wait_until(lambda: gateway.ctl("sync-status")[0] == DONE)
+        write(old, records(b"key", 1000))
+        pages.check(os.path.dirname(RULES), example)
+    net.shell("nft delete table inet takeover")
+
+
 def main():
     program_exists()
     if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "nft", MEMCACHED))):
         tap.skip_all("it needs root, iproute2, nft and memcached")
     with contextlib.closing(Network(3)) as net:
+        tap.guarded(example_runs_as_printed, net)
         tap.guarded(there_and_back_and_there, net)
     tap.done()
 

@@ -76,7 +76,9 @@ def kinds(source, target):
             late = time.monotonic() - begin + 2  # an item's time stands still on its way
             tap.ok(got is not None and got[:3] == want[:3] and abs(got[3] - want[3]) <= late,
                    "%.60r is the same" % name, (got and got[1:], want[1:]))
-    tap.is_(warm(target, source.port), (DONE, summary(0, len(names)), ""), "again: all are present")
+    code, said, err = warm(target, source.port)
+    tap.is_((code, said), (DONE, summary(0, len(names))), "again: all are present")
+    tap.ok("outdated" in err and "takeover" in err, "it warns, and names the safe way", err)
 
 
 def choices(source, target):
@@ -95,7 +97,7 @@ def choices(source, target):
                 "a dry run counts")
         tap.is_(t.stats()["curr_items"], "1", "and writes nothing")
         code, said, err = warm(target, source.port, "--prefix", "user:")
-        tap.is_((code, said, err), (DONE, summary(100, 1, 2), ""), "keys of a prefix")
+        tap.is_((code, said), (DONE, summary(100, 1, 2)), "keys of a prefix", err)
         tap.is_(item(t, b"user:7")[:2], (b"new", 2), "what was written to the target stays")
         tap.is_(item(t, b"user:8")[:2], (b"old", 1), "the rest is there")
         tap.is_(c.ask(b"mg user:8 h u\r\n"), b"HD h0\r\n", "the source does not take it for used")

@@ -2,14 +2,14 @@
 #include "ctl/cli/stat_query.h"
 #include <stdio.h>
 
-#define RATE         "64m"
-#define TTL_MIN      3                  /* seconds; items with a shorter TTL are skipped */
-#define TRIES        6                  /* consecutive attempts without progress */
-#define TRY_WAIT     (NSEC_PER_SEC / 4) /* initial backoff; doubles with each retry */
-#define BUSY_TRIES   120                /* a second apart */
-#define HOPELESS     1000               /* failures, and nothing copied: give up */
-#define RATE_MIN     (4u << 20)         /* bytes per second that a node can compress */
-#define LOOK_EVERY   (512u << 10)       /* bytes between two looks at the target */
+#define RATE       "64m"
+#define TTL_MIN    3                  /* seconds; items with a shorter TTL are skipped */
+#define TRIES      6                  /* consecutive attempts without progress */
+#define TRY_WAIT   (NSEC_PER_SEC / 4) /* initial backoff; doubles with each retry */
+#define BUSY_TRIES 120                /* a second apart */
+#define HOPELESS   1000               /* failures, and nothing copied: give up */
+#define RATE_MIN   (4u << 20)         /* bytes per second that a node can compress */
+#define LOOK_EVERY (512u << 10)       /* bytes between two looks at the target */
 
 /* -- batches ----------------------------------------------------------------------------------- */
 
@@ -112,8 +112,8 @@ pace_adjust(struct copy_run *w, struct err_detail *d)
         fprintf(stderr, "magpiectl: %s is full and compresses; slowing down (--rate overrides)\n",
                 w->target.link->address);
     }
-    *rate = compresses && (!g->has_slowed || evictions > g->evictions) ? RATE_MIN
-                                                                       : *rate + *rate / 256;
+    *rate =
+        compresses && (!g->has_slowed || evictions > g->evictions) ? RATE_MIN : *rate + *rate / 256;
     *rate = *rate < g->rate_max ? *rate : g->rate_max;
     g->has_slowed |= compresses;
     g->compressions = compressions;
@@ -209,7 +209,9 @@ copy_run_list(struct copy_run *w, copy_run_step *list, struct err_detail *d)
 {
     err_t e = step_persist(w, list, d);
 
-    copy_progress_line_clear(&w->line);
+    if (e || w->list.open_end) {
+        copy_progress_line_clear(&w->line);
+    }
     if (!e && w->list.open_end) {
         fprintf(stderr, "magpiectl: %s sent no end of its key list; received %llu keys\n",
                 w->from.address, (unsigned long long)w->list.count);

@@ -1,7 +1,8 @@
 /*
  * copy_run.h - copies the items of a live server to another, for warm-from and takeover.
  *
- * It survives short failures of either server. Tested in t/system/warm.py and t/cluster/takeover.py.
+ * It survives short failures of either server. Tested in t/system/warm.py and
+ * t/cluster/takeover.py.
  */
 #pragma once
 #include "ctl/cli/copy_source.h"
@@ -13,12 +14,12 @@ struct copy_run_governor {
     uint64_t rate_max; /* 0: the rate is fixed */
     uint64_t look_at;  /* bytes copied; 0 before the first look */
     uint64_t compressions, evictions;
-    bool     has_slowed;
+    bool has_slowed;
 };
 
 struct copy_run_batch {
-    int64_t              place; /* list position of the first key */
-    unsigned             count;
+    int64_t place; /* list position of the first key */
+    unsigned count;
     struct copy_progress tally;
 };
 

@@ -311,7 +311,7 @@ cmd_restore_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
                 "changed or deleted them; to rule that out, run \"magpiectl flush\" and restore "
                 "again\n",
                 c->link.address);
-    } else if (!is_file && !r.is_dry && r.tally.copied > 0) {
+    } else if (!is_file && !r.is_dry && r.tally.copied > 0 && !(c->given & SUBCOMMAND_JSON)) {
         fputs("magpiectl: keys that were deleted after these files were written may be back; "
               "remove those that must not be outdated with \"magpiectl delete --prefix\"\n",
               stderr);

@@ -107,8 +107,9 @@ duration_check(const struct takeover *t, struct err_detail *d)
     return need <= t->nodes.tombstone_life
                ? ERR_OK
                : err_set(d, ERR_DENIED,
-                         "the takeover may need %" PRIu64 " s, but deletes are remembered for %"
-                         PRIu64 " s; run: magpiectl config set --all tombstone_life=%" PRIu64 "h",
+                         "the takeover may need %" PRIu64
+                         " s, but deletes are remembered for %" PRIu64
+                         " s; run: magpiectl config set --all tombstone_life=%" PRIu64 "h",
                          need, t->nodes.tombstone_life, need / 1800 + 1);
 }
 
@@ -226,6 +227,7 @@ items_copy(struct takeover *t, struct err_detail *d)
     err_t e = copy_run_list(&t->run, keys_list, d);
     nsec_t quiet = clock_nsec() - t->old.asked_at;
 
+    copy_progress_line_clear(&t->run.line);
     copy_pace_sleep(e || quiet > QUIET_MIN ? 0 : QUIET_MIN - quiet);
     e = e ? e : old_watch(t, t->old.reads, d); /* from now on, the copy reads too */
     if (e) {

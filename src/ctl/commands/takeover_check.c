@@ -36,9 +36,10 @@ takeover_check_nodes(struct subcommand_call *c, struct takeover_nodes *ret, stru
     *ret = (struct takeover_nodes){ UINT64_MAX, UINT64_MAX };
     poll.cluster = stat_query_of(&cluster);
     if (!e && cluster.len == 0) {
-        e = err_set(d, ERR_DENIED,
-                    "%s is not in a Magpie cluster, and remembers no deletes; name a gateway with -s",
-                    c->link.address);
+        e = err_set(
+            d, ERR_DENIED,
+            "%s is not in a Magpie cluster, and remembers no deletes; name a gateway with -s",
+            c->link.address);
     }
     e = e ? e : member_poll_run(&poll, d);
     e = e ? e : member_poll_check_asked(&poll, d);
@@ -82,7 +83,8 @@ takeover_check_source(struct text_client *l, struct takeover_mark *m, struct err
     e = e ? e : stat_query_ask(l, "stats settings", &rows, d);
     e = e ? e : cmd_cluster_rows(l, &cluster, d);
     if (!e && cluster.len > 0) {
-        e = err_set(d, ERR_DENIED, "%s is a Magpie node or gateway; name the old server", l->address);
+        e = err_set(d, ERR_DENIED, "%s is a Magpie node or gateway; name the old server",
+                    l->address);
     } else if (!e && (slice_is(stat_rows_find(stat_query_of(&rows), "dump_enabled"), "no") ||
                       slice_is(stat_rows_find(stat_query_of(&rows), "lru_crawler"), "no"))) {
         e = err_set(d, ERR_DENIED, "%s does not list its keys: it has -X or no_lru_crawler",

@@ -60,7 +60,8 @@ text_append(const struct takeover_mark *m, struct text_client *l, const char *te
             uint64_t *ret_version, struct err_detail *d)
 {
     struct slice line;
-    err_t e = server_request_line(l, &line, d, "ms %s %zu MA N0 c\r\n%s", m->key, strlen(text), text);
+    err_t e =
+        server_request_line(l, &line, d, "ms %s %zu MA N0 c\r\n%s", m->key, strlen(text), text);
 
     if (e) {
         return e;
