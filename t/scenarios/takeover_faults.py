@@ -52,7 +52,7 @@ def deletes_outlast_their_tombstones():
         for c in forgets, keeps:
             tap.is_(offered(c.node(0), DELETED, versions[c]), [], "no deleted key comes back")
         others = list(records(b"other"))
-        tap.is_(offered(keeps.node(0), others, versions[keeps]), others, "a longer life takes others")
+        tap.is_(offered(keeps.node(0), others, versions[keeps]), others, "others are taken")
         tap.between(len(offered(forgets.node(0), others, versions[forgets], b" Lrestore=0")), 450,
                     500, "a restore of old files works, but for doubts by recent deletes")
 

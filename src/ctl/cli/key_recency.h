@@ -1,8 +1,9 @@
 /*
  * key_recency.h - lists a server's keys by their last use, the most recent first.
  *
- * Keys whose ages differ by less than a quarter may come in any order. They wait in one temporary
- * file for each such class of ages, so memory use is constant. Tested in t/cluster/takeover.py.
+ * Keys may come in any order if their ages differ by less than a quarter. They wait in one
+ * temporary file for each class of ages, so memory use is constant.
+ * Tested in t/cluster/takeover.py.
  */
 #pragma once
 #include "ctl/cli/keylist.h"

@@ -113,7 +113,7 @@ duration_check(const struct takeover *t, struct err_detail *d)
                          need, t->nodes.tombstone_life, need / 1800 + 1);
 }
 
-/* A node whose clock lags would give a client's write a lower version than the copies have. */
+/* A node with a late clock would give a client's write a lower version than the copies have. */
 static err_t
 clocks_await(struct takeover *t, struct err_detail *d)
 {

@@ -13,7 +13,7 @@ struct takeover_nodes {
     uint64_t tombstone_life; /* seconds */
 };
 
-/* Fails unless the call's server is in a cluster whose nodes all answer and can judge a copy. */
+/* Fails unless the call's server is in a cluster, and all nodes answer and can judge a copy. */
 MUST_CHECK err_t takeover_check_nodes(struct subcommand_call *c, struct takeover_nodes *ret,
                                       struct err_detail *d);
 /* Fails unless the old server can list its keys. Sets m->server to its name. */

@@ -6,7 +6,7 @@
  * Tested in t/cluster/takeover.py.
  */
 #pragma once
-#include "net/client/text_client.h"
+#include "ctl/cli/subcommand.h"
 #include "types/limits.h"
 
 #define TAKEOVER_MARK_KEY "magpie:takeover"

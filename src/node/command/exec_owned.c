@@ -142,6 +142,7 @@ exec_owned(struct exec_origin *from, const struct command *c, struct reply *r)
 
     exec_ctx_init(&x, from->client);
     x.request = from->request;
+    x.acks.is_retry = from->tried_at != 0;
     from->item = NULL;
     from->admitted = owned_check(&x, c, from, r);
     if (from->admitted) {

@@ -27,6 +27,7 @@ struct exec_trace {
 struct exec_acks {
     enum write_level level;
     bool             missed; /* a replica could not be sent the change */
+    bool             is_retry; /* another primary may have executed the command */
     unsigned         count;
     struct request  *frame[VIEW_REPLICAS_MAX];
 };
@@ -49,5 +50,6 @@ exec_ctx_init(struct exec_ctx *x, struct client *d)
     x->request = 0;
     x->acks.level = WRITE_LEVEL_ONE;
     x->acks.missed = false;
+    x->acks.is_retry = false;
     x->acks.count = 0;
 }

@@ -178,7 +178,7 @@ draft_apply(struct node *n, const struct conn_addr *by, bool is_tuning, struct e
         return err_set(d, ERR_NOMEM, "out of memory");
     }
     if ((node_tombstone_life(draft) == 0) != (node_tombstone_life(n->settings) == 0)) {
-        return err_set(d, ERR_DENIED, "tombstone_life needs a restart to turn tombstones on or off");
+        return err_set(d, ERR_DENIED, "tombstone_life needs a restart to change from or to 0");
     }
     if (draft->store.memory_limit != n->settings->store.memory_limit &&
         !store_set_limit(n->store, draft->store.memory_limit)) {

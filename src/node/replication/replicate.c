@@ -367,7 +367,9 @@ replicate_miss(struct exec_ctx *x, struct store_txn *t)
     const struct worker *w = x->worker;
     struct exec_ctx unawaited;
 
-    if (!w->view || !view_lacks(w->view, w->view->self, t->key, t->hash, true)) {
+    /* The client of such a retry hears of an unknown outcome, and a replica may have its result. */
+    if (!w->view || (x->acks.is_retry && x->acks.level == WRITE_LEVEL_QUORUM) ||
+        !view_lacks(w->view, w->view->self, t->key, t->hash, true)) {
         store_unlock(t);
         return;
     }
