@@ -48,9 +48,8 @@ takeover_mark_read(struct takeover_mark *m, struct text_client *l, struct err_de
     }
     m->stage = TAKEOVER_UNNAMED;
     e = text_client_bytes(l, size + 2, &rest, d);
-    for (const char *end; !e && (end = memchr(rest.ptr, '\n', rest.len)) != NULL;) {
-        line_take(m, slice_of(rest.ptr, (size_t)(end - rest.ptr)));
-        rest = slice_from(rest, (size_t)(end - rest.ptr) + 1);
+    while (!e && rest.len > 0) {
+        line_take(m, slice_take(&rest, '\n'));
     }
     return e;
 }
