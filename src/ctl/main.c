@@ -14,7 +14,7 @@ main(int argc, char **argv)
     if (place) {
         place[lines_chomp(slice_of(place, strlen(place))).len] = '\0';
     }
-    struct subcommand_session session = { .place = place && *place ? place : SUBCOMMAND_PLACE };
+    struct subcommand_session session = { .place = place && *place ? place : NULL };
 
     /* For character widths in tables. Number formats stay independent of the locale. */
     setlocale(LC_CTYPE, "");

@@ -18,6 +18,7 @@ import time
 
 import tap
 
+os.environ["MAGPIECTL_PROFILE"] = ""  # that of this user or machine is not for the tests
 PROGRAM = os.path.abspath(os.environ.get("MAGPIED", "./magpied"))
 REFERENCE = os.path.basename(os.path.realpath(PROGRAM)).startswith("memcached")
 # Seconds for any single answer. It only detects a hang: no passing test waits for it to end.

@@ -201,7 +201,7 @@ copy_run_open(struct copy_run *w, struct subcommand_call *c, struct err_detail *
     w->source.sizes_only = w->dry;
     e = e ? e : keylist_open(&w->list, slice_of(prefix, strlen(prefix)), NULL, d);
     e = e ? e : copy_check_open(&w->target.check, NULL, d);
-    return e ? e : text_client_open(&w->from, c->link.way, c->argv[0], c->link.timeout, d);
+    return e ? e : text_client_open(&w->from, &c->outsider, c->argv[0], c->link.timeout, d);
 }
 
 err_t

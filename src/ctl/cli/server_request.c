@@ -1,4 +1,5 @@
 #include "ctl/cli/server_request.h"
+#include "base/lines.h"
 #include "base/num.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/stat_query.h"
@@ -8,6 +9,8 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
+
+#define FILE_BYTES_MAX (1U << 20)
 
 PRINTF(4, 0)
 static err_t line_send(struct text_client *l, struct slice *ret, struct err_detail *d,
@@ -45,6 +48,19 @@ server_request_word(struct slice line, unsigned count)
         (void)slice_take(&line, ' ');
     }
     return slice_before(line, ' ');
+}
+
+bool
+server_request_split(struct slice line, char separator, struct slice *name, struct slice *value)
+{
+    const char *at = line.len > 0 ? memchr(line.ptr, separator, line.len) : NULL;
+
+    if (!at) {
+        return false;
+    }
+    *name = lines_trim(slice_of(line.ptr, (size_t)(at - line.ptr)));
+    *value = lines_trim(slice_from(line, (size_t)(at + 1 - line.ptr)));
+    return true;
 }
 
 err_t
@@ -132,4 +148,21 @@ server_request_file(FILE *file, const char *name, size_t max, struct buf *ret, s
         ret->len += n;
     } while (n > 0);
     return ferror(file) ? err_set(d, ERR_IO, "%s: %s", name, strerror(errno)) : ERR_OK;
+}
+
+err_t
+server_request_path(const char *path, struct buf *ret, struct err_detail *d)
+{
+    bool is_input = strcmp(path, "-") == 0;
+    FILE *file = is_input ? stdin : fopen(path, "rb");
+    err_t e;
+
+    if (!file) {
+        return err_set(d, ERR_IO, "%s: %s", path, strerror(errno));
+    }
+    e = server_request_file(file, path, FILE_BYTES_MAX, ret, d);
+    if (!is_input) {
+        fclose(file);
+    }
+    return e;
 }

@@ -1,16 +1,13 @@
 #include "config.h"
 #include "ctl/cli/subcommand.h"
 #include "base/num.h"
-#include "ctl/cli/server_request.h"
+#include "ctl/cli/server_choice.h"
 #include "encoding/sanitize.h"
-#include "proto/login_request.h"
 #include <getopt.h>
 #include <stdio.h>
 #include <strings.h>
 
-#define TIMEOUT     5 /* seconds */
-#define TIMEOUT_MAX 3600
-#define OPTIONS_MAX 40
+#define OPTIONS_MAX 64
 #define LONG_BASE   0x100 /* getopt_long() returns this plus the row index */
 
 #define AT(field) offsetof(struct subcommand_call, field)
@@ -18,7 +15,7 @@
 const struct subcommand_option_row subcommand_options[] = {
     { "server", 's', "ADDR", SUBCOMMAND_SERVER, AT(server),
       "HOST, HOST:PORT, [V6]:PORT or the path of a socket ($" SUBCOMMAND_SERVER_VARIABLE
-      ", else " SUBCOMMAND_PLACE ")" },
+      ", the profile, " SUBCOMMAND_PLACE ")" },
     { "timeout", 0, "SECONDS", SUBCOMMAND_TIMEOUT, AT(timeout), "timeout of each step (5)" },
     { "tls", 0, NULL, SUBCOMMAND_TLS | SUBCOMMAND_WAY, 0, "connect with TLS" },
     { "ca", 0, "FILE", SUBCOMMAND_WAY, AT(way.ca),
@@ -54,8 +51,14 @@ const struct subcommand_option_row subcommand_options[] = {
     { "dump", 0, NULL, SUBCOMMAND_DUMP, 0, "print the records" },
     { "values", 0, NULL, SUBCOMMAND_VALUES | SUBCOMMAND_DUMP, 0, "also print the values" },
     { "nodes", 0, "N", SUBCOMMAND_NODES, AT(nodes), "initial number of nodes (3)" },
-    { "port", 0, "PORT", SUBCOMMAND_PORT, AT(port), "first of the consecutive client ports" },
+    { "port", 0, "PORT", SUBCOMMAND_PORT, AT(port), "client port; in a demo, the first one" },
     { "keys", 0, "N", SUBCOMMAND_KEYS, AT(keys), "number of sample keys (10000)" },
+    { "team", 0, "NAME", SUBCOMMAND_REPEATED, 0, "add a team, with its own keys and gateway" },
+    { "sessions", 0, "TEAM=PREFIX", SUBCOMMAND_REPEATED, 0, "these keys are sessions" },
+    { "locks", 0, "TEAM=PREFIX", SUBCOMMAND_REPEATED, 0, "these keys are locks" },
+    { "witness", 0, "HOST@ZONE", SUBCOMMAND_REPEATED, 0, "add a witness for two sites" },
+    { "renew", 0, NULL, SUBCOMMAND_RENEW, 0, "sign the nodes' certificate again" },
+    { "start", 0, NULL, SUBCOMMAND_START, 0, "enable and restart the systemd unit" },
     { "help", 'h', NULL, SUBCOMMAND_HELP, 0, "print help" },
     { "version", 'V', NULL, SUBCOMMAND_VERSION, 0, "print magpiectl's own version" },
     { .name = NULL },
@@ -78,6 +81,19 @@ bool
 subcommand_takes(const struct subcommand *verb, const struct subcommand_option_row *o)
 {
     return (o->sets & ~(verb ? verb->takes : 0) & ~(unsigned)SUBCOMMAND_ANYWHERE) == 0;
+}
+
+const char *
+subcommand_next_value(const struct subcommand_call *c, const char *name, unsigned *at)
+{
+    while (*at < c->repeated_count) {
+        unsigned i = (*at)++;
+
+        if (strcmp(c->repeated[i].name, name) == 0) {
+            return c->repeated[i].value;
+        }
+    }
+    return NULL;
 }
 
 /* -- usage errors ------------------------------------------------------------------------------ */
@@ -138,7 +154,8 @@ call_check(const struct subcommand_call *call, const struct subcommand *verb, st
         wrong = (call->given & o->sets) == o->sets && !subcommand_takes(verb, o) ? o : wrong;
     }
     if (wrong) {
-        snprintf(typed, sizeof typed, "--%s", wrong->name);
+        snprintf(typed, sizeof typed, "--%s",
+                 wrong->sets == SUBCOMMAND_REPEATED ? call->repeated[0].name : wrong->name);
         snprintf(why, sizeof why, "not an option of %s", verb->name);
         option_refuse(verb, typed, why, d);
         return ERR_INVALID;
@@ -164,23 +181,41 @@ verb_guess(const struct subcommand *table, int argc, char **argv)
     return verb;
 }
 
+/* Calls getopt_long(). An ambiguous abbreviation gets a second try without the newer options. */
+static int
+option_next(int argc, char **argv)
+{
+    struct option all[OPTIONS_MAX] = { { .name = NULL } };
+    struct option older[OPTIONS_MAX] = { { .name = NULL } };
+    int older_count = 0;
+
+    for (int i = 0; subcommand_options[i].name; i++) {
+        all[i].name = subcommand_options[i].name;
+        all[i].has_arg = subcommand_options[i].value ? required_argument : no_argument;
+        all[i].val = LONG_BASE + i;
+        if (subcommand_options[i].sets < SUBCOMMAND_FIRST_NEWER) {
+            older[older_count++] = all[i];
+        }
+    }
+    int option = getopt_long(argc, argv, ":s:hV", all, NULL);
+
+    if (option == '?' && optopt == 0) {
+        optind--;
+        option = getopt_long(argc, argv, ":s:hV", older, NULL);
+    }
+    return option;
+}
+
 /* Parses options at any position. verb is only for suggestions, and may be NULL. */
 static err_t
 options_read(int argc, char **argv, const struct subcommand *verb, struct subcommand_call *call,
              struct err_detail *d)
 {
-    struct option longs[OPTIONS_MAX] = { { .name = NULL } };
     int option;
 
-    for (int i = 0; subcommand_options[i].name; i++) {
-        longs[i] = (struct option){ .name = subcommand_options[i].name,
-                                    .has_arg = subcommand_options[i].value ? required_argument
-                                                                           : no_argument,
-                                    .val = LONG_BASE + i };
-    }
     opterr = 0;
     optind = 0; /* reset getopt for each line of the shell */
-    while ((option = getopt_long(argc, argv, ":s:hV", longs, NULL)) != -1) {
+    while ((option = option_next(argc, argv)) != -1) {
         const struct subcommand_option_row *o = subcommand_options;
         const char letter[] = { '-', (char)optopt, '\0' };
 
@@ -197,54 +232,18 @@ options_read(int argc, char **argv, const struct subcommand *verb, struct subcom
             o++;
         }
         call->given |= o->sets;
-        if (o->value) {
+        if (o->sets == SUBCOMMAND_REPEATED) {
+            if (call->repeated_count == SUBCOMMAND_REPEATED_MAX) {
+                return err_set(d, ERR_INVALID, "too many options");
+            }
+            call->repeated[call->repeated_count].name = o->name;
+            call->repeated[call->repeated_count].value = optarg;
+            call->repeated_count++;
+        } else if (o->value) {
             memcpy((char *)call + o->at, &optarg, sizeof optarg);
         }
     }
     return ERR_OK;
-}
-
-/* Connects if needed and runs the subcommand. */
-static err_t
-verb_start(const struct subcommand *verb, struct subcommand_call *call, const struct connector *way,
-           enum subcommand_exit *ret, struct err_detail *d)
-{
-    const char *place = call->server ? call->server : call->session->place;
-    const char *timeout = call->timeout ? call->timeout : call->session->timeout;
-    uint32_t seconds;
-    err_t e = server_request_number(timeout, "timeout", 1, TIMEOUT_MAX, TIMEOUT, &seconds, d);
-
-    if (e) {
-        return e;
-    }
-    call->link =
-        (struct text_client){ .way = way, .address = place, .timeout = seconds * USEC_PER_SEC };
-    call->members = connector_for_members(way, place);
-    if (!verb->is_local) {
-        e = text_client_open(&call->link, way, place, call->link.timeout, d);
-    }
-    return e && (call->given & SUBCOMMAND_WAIT) == 0 ? e : verb->run(call, ret, d);
-}
-
-/* Sets up TLS and login options, then runs the subcommand. */
-static err_t
-verb_run(const struct subcommand *verb, struct subcommand_call *call, enum subcommand_exit *ret,
-         struct err_detail *d)
-{
-    struct connector way = { 0 };
-    err_t e = ERR_OK;
-
-    if ((call->given & SUBCOMMAND_WAY) != 0) {
-        call->way.tls = (call->given & SUBCOMMAND_TLS) != 0;
-        call->way.insecure = (call->given & SUBCOMMAND_INSECURE) != 0;
-        e = connector_open(&call->way, login_request_text, &way, d);
-    }
-    e = e ? e
-          : verb_start(verb, call, (call->given & SUBCOMMAND_WAY) != 0 ? &way : call->session->way,
-                       ret, d);
-    text_client_close(&call->link);
-    connector_close(&way);
-    return e;
 }
 
 int
@@ -281,7 +280,13 @@ subcommand_run(const struct subcommand *table, struct subcommand_session *s, int
     if (e || !verb) {
         return usage_complain(&call, verb, d.text);
     }
-    e = verb_run(verb, &call, &status, &d);
+    if (verb->use != USE_BY_WORD) {
+        e = server_choice_open(&call, verb->use, &d);
+    }
+    if (!e) {
+        e = verb->run(&call, &status, &d);
+    }
+    server_choice_close(&call);
     if (e) {
         sanitize_text(d.text, strlen(d.text)); /* it may quote a reply or a key */
         fprintf(stderr, "magpiectl: %s\n", d.text);

@@ -7,6 +7,7 @@
 #pragma once
 #include "base/clock.h"
 #include "base/err.h"
+#include "ctl/cli/profile.h"
 #include "net/client/text_client.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -42,6 +43,9 @@ enum subcommand_option {
     SUBCOMMAND_EVERY = 16384,
     SUBCOMMAND_LIMIT = 32768,
     SUBCOMMAND_NO_COUNT = 1 << 24,
+    SUBCOMMAND_REPEATED = 1 << 25, /* the options of init that can be repeated */
+    SUBCOMMAND_RENEW = 1 << 26,
+    SUBCOMMAND_START = 1 << 27,
     SUBCOMMAND_MOVE = 1 << 29, /* --move and --used-within */
     SUBCOMMAND_RESUME = 1 << 30,
     /* Allowed with every subcommand. */
@@ -57,15 +61,31 @@ enum subcommand_option {
 #define SUBCOMMAND_ANYWHERE                                                                        \
     (SUBCOMMAND_JSON | SUBCOMMAND_SERVER | SUBCOMMAND_TIMEOUT | SUBCOMMAND_HELP |                  \
      SUBCOMMAND_VERSION | SUBCOMMAND_WAY | SUBCOMMAND_TLS | SUBCOMMAND_INSECURE)
+/* The options from this bit on are newer than abbreviations such as --s, which scripts may use. */
+#define SUBCOMMAND_FIRST_NEWER SUBCOMMAND_REPEATED
+#define SUBCOMMAND_REPEATED_MAX 256
+
+/* How a verb uses the server. Only a server that the profile has chosen is replaced or refused. */
+enum subcommand_use {
+    USE_ANY_NODE,   /* connected; to the profile's next server if the first is dead */
+    USE_ONE_NODE,   /* connected, and never to another server: the verb changes this one */
+    USE_NAMED_NODE, /* the same, and the profile may only choose this machine's node */
+    USE_LATER,      /* like USE_ANY_NODE, but run() connects */
+    USE_LATER_ONE,  /* like USE_ONE_NODE, but run() connects */
+    USE_NO_PROFILE, /* not connected; an invalid profile does not stop the verb */
+    USE_BY_WORD,    /* run() calls server_choice_open() if its first word needs a server */
+};
 
 struct demo;
 
 /* State shared by all lines of a shell. A command line is a session of one line. */
 struct subcommand_session {
-    const char  *place;          /* default server */
+    const char  *place;          /* default server; NULL: the profile's */
     const char  *timeout;        /* as it was given, or NULL */
     const struct connector *way; /* default TLS and login options */
+    const struct connector *outsider; /* the same for servers that the profile lacks */
     struct demo *demo;           /* NULL outside a demo */
+    bool         place_is_from_profile;
     bool         in_shell;
     bool         at_prompt;      /* true if a user types the lines */
     bool         json;           /* true if --json is the default */
@@ -75,6 +95,10 @@ struct subcommand_session {
 struct subcommand_call {
     struct text_client         link;
     struct connector           members; /* connects to the other nodes of the link's cluster */
+    struct connector           outsider; /* connects to other servers, without the profile */
+    struct connector           opened;   /* owns what these connectors borrow */
+    struct profile             profile;
+    bool                       server_is_from_profile;
     struct subcommand_session *session;
     int                        argc; /* arguments after the subcommand */
     char                     **argv;
@@ -84,6 +108,10 @@ struct subcommand_call {
     const char *server, *timeout;
     const char *move, *used_within;
     struct connector_options way;
+    struct {
+        const char *name, *value;
+    } repeated[SUBCOMMAND_REPEATED_MAX]; /* see subcommand_next_value() */
+    unsigned repeated_count;
 };
 
 /* Argument types, for completion. */
@@ -102,7 +130,7 @@ struct subcommand {
     const char           *group;    /* heading in the help; NULL: an alias of the row before */
     int                   min, max; /* number of arguments */
     unsigned              takes;    /* enum subcommand_option, without SUBCOMMAND_ANYWHERE */
-    bool                  is_local; /* true if run() is called without connecting */
+    enum subcommand_use   use;
     enum subcommand_words words;
     const char           *usage;
     const char           *help;
@@ -126,6 +154,8 @@ extern const struct subcommand_option_row subcommand_options[];
 const struct subcommand *subcommand_find(const struct subcommand *table, const char *name);
 /* True if the verb accepts the option; for NULL, if every verb does. */
 bool subcommand_takes(const struct subcommand *verb, const struct subcommand_option_row *o);
+/* Returns the next value of a repeated option, or NULL. *at starts as 0. */
+const char *subcommand_next_value(const struct subcommand_call *c, const char *name, unsigned *at);
 /* Runs a command line and returns the exit code. argv[0] is the program name. Reorders argv.
  * Prints errors to standard error. */
 int subcommand_run(const struct subcommand *table, struct subcommand_session *s, int argc,

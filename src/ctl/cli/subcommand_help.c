@@ -84,7 +84,7 @@ subcommand_help_overview(const struct subcommand *table)
         room_make(&column, GROUP_WIDTH, strlen(v->name) + len + 1);
         printf("%s%.*s", v->name, (int)len, v->usage);
     }
-    puts("\n\nThe server is -s, else $" SUBCOMMAND_SERVER_VARIABLE ", else " SUBCOMMAND_PLACE ".\n"
+    puts("\n\nThe server is -s, else $" SUBCOMMAND_SERVER_VARIABLE ", else the profile's.\n"
          "\"help VERB\" or \"VERB --help\" explains a verb; \"help options\" lists the options\n"
          "of all verbs, such as TLS and login, and the exit status.");
 }

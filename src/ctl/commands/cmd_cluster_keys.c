@@ -6,6 +6,7 @@
 #include "crypto/keyring.h"
 #include "ctl/cli/interrupt.h"
 #include "ctl/cli/output.h"
+#include "ctl/cli/server_choice.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
@@ -23,7 +24,6 @@
 #define SAY_AFTER (2 * USEC_PER_SEC) /* delay before lagging members are reported */
 #define ID_MAX    17 /* bytes of an id, with its NUL */
 #define PLACE_MAX 300 /* bytes of HOST:PORT */
-#define FILE_MAX  8192 /* bytes of a key file */
 #define BEHIND_MAX (PLACE_MAX + 60)
 
 /* -- key files --------------------------------------------------------------------------------- */
@@ -74,17 +74,15 @@ keys_derive(const char *tenant, const char *from, const char *name, struct err_d
 {
     struct keyring ring, derived;
     struct err_detail why;
-    char text[FILE_MAX];
-    FILE *f = fopen(from, "re");
+    struct buf text = { 0 };
+    err_t e = server_request_path(from, &text, d);
 
-    if (!f) {
-        return err_set(d, ERR_IO, "%s: %s", from, strerror(errno));
+    if (!e && keyring_parse(stat_query_of(&text), &ring, &why)) {
+        e = err_set(d, ERR_INVALID, "%.100s: %.100s", from, why.text);
     }
-    size_t len = fread(text, 1, sizeof text, f);
-
-    (void)fclose(f);
-    if (keyring_parse(slice_of(text, len), &ring, &why)) {
-        return err_set(d, ERR_INVALID, "%.100s: %.100s", from, why.text);
+    buf_free(&text);
+    if (e) {
+        return e;
     }
     if (ring.tenant[0] != '\0') {
         return err_set(d, ERR_INVALID, "%s has a tenant's keys; name the file of a node", from);
@@ -362,6 +360,7 @@ cmd_cluster_keys_run(struct subcommand_call *c, enum subcommand_exit *ret, struc
                        "use ID, remove ID or rotate");
     }
     e = names ? server_request_check(word, "a key ID", d) : ERR_OK;
+    e = e ? e : server_choice_open(c, USE_LATER, d);
     e = e ? e : text_client_reopen(&c->link, d);
     if (e) {
         return e;
@@ -369,7 +368,14 @@ cmd_cluster_keys_run(struct subcommand_call *c, enum subcommand_exit *ret, struc
     if (strcmp(what, "list") == 0) {
         return keys_list(c, d);
     }
-    return strcmp(what, "rotate") == 0 ? keys_rotate(c, d)
-           : names                     ? server_request_tell(c, d, "cluster keys %s %s", what, word)
-                                       : server_request_tell(c, d, "cluster keys install");
+    if (strcmp(what, "rotate") != 0) {
+        return names ? server_request_tell(c, d, "cluster keys %s %s", what, word)
+                     : server_request_tell(c, d, "cluster keys install");
+    }
+    e = keys_rotate(c, d);
+    if (!e && c->profile.servers.count > 0) {
+        fputs("magpiectl: a folder of init is now outdated; copy a node's key file to its "
+              "node/cluster.keys, and run init again\n", stderr);
+    }
+    return e;
 }

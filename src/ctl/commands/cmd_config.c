@@ -6,6 +6,7 @@
 #include "base/lines.h"
 #include "crypto/keyring.h"
 #include "ctl/cli/output.h"
+#include "ctl/cli/server_choice.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
@@ -14,10 +15,7 @@
 #include "ctl/commands/pools_check.h"
 #include "net/listen_addr.h"
 #include "settings/login_names.h"
-#include <errno.h>
 #include <stdio.h>
-
-#define FILE_BYTES_MAX (1u << 20)
 
 static const struct text_table_column columns[] = {
     { "LINE", "line", .kind = TEXT_TABLE_NUMBER },
@@ -27,23 +25,6 @@ static const struct text_table_column columns[] = {
 
 static const struct text_table_column warning_columns[] = { { "WARNING", "warning",
                                                               .kind = TEXT_TABLE_TEXT } };
-
-static err_t
-file_read(const char *path, struct buf *ret, struct err_detail *d)
-{
-    bool is_input = strcmp(path, "-") == 0;
-    FILE *file = is_input ? stdin : fopen(path, "rb");
-    err_t e;
-
-    if (!file) {
-        return err_set(d, ERR_IO, "%s: %s", path, strerror(errno));
-    }
-    e = server_request_file(file, path, FILE_BYTES_MAX, ret, d);
-    if (!is_input) {
-        fclose(file);
-    }
-    return e;
-}
 
 /* line 0: the error concerns the whole file. */
 static void
@@ -63,7 +44,7 @@ keys_check(struct settings *s, const char *path, struct text_table *wrong,
     struct err_detail why;
     struct keyring ring;
 
-    if (file_read(s->cluster.cluster_keys, &text, &why)) {
+    if (server_request_path(s->cluster.cluster_keys, &text, &why)) {
         text_table_add(warnings, SLICE("cluster_keys cannot be read, so it is not checked"));
     } else if (keyring_parse(stat_query_of(&text), &ring, &why)) {
         wrong_add(wrong, s->cluster.cluster_keys, 0, &why);
@@ -84,12 +65,12 @@ pools_check(const struct settings *s, const char *path, struct text_table *wrong
     struct buf text = { 0 }, users = { 0 };
     struct err_detail why;
 
-    if (s->auth.auth_file[0] != '\0' && file_read(s->auth.auth_file, &users, &why)) {
+    if (s->auth.auth_file[0] && server_request_path(s->auth.auth_file, &users, &why)) {
         text_table_add(warnings, SLICE("auth_file cannot be read, so users are not checked"));
     } else if (s->auth.auth_file[0] && login_names_check_file(stat_query_of(&users), &why)) {
         wrong_add(wrong, s->auth.auth_file, 0, &why);
     }
-    if (check.path[0] != '\0' && file_read(check.path, &text, &why)) {
+    if (check.path[0] != '\0' && server_request_path(check.path, &text, &why)) {
         wrong_add(wrong, path, 0, &why);
     } else {
         check.text = stat_query_of(&text);
@@ -172,7 +153,7 @@ file_convert(const struct subcommand_call *c, enum subcommand_exit *ret, struct 
     struct err_detail why;
     struct output s;
     unsigned line;
-    err_t e = file_read(path, &text, d);
+    err_t e = server_request_path(path, &text, d);
 
     if (e) {
         goto out;
@@ -211,7 +192,7 @@ file_check(const struct subcommand_call *c, enum subcommand_exit *ret, struct er
     struct output s;
     err_t e;
 
-    e = file_read(c->argv[1], &text, d);
+    e = server_request_path(c->argv[1], &text, d);
     if (!e) {
         text_check(c->argv[1], stat_query_of(&text), &wrong, &warnings);
         *ret = wrong.cells > 0 ? SUBCOMMAND_NO : SUBCOMMAND_OK;
@@ -239,12 +220,20 @@ err_t
 cmd_config_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     const char *what = c->argv[0];
-    bool converts = strcmp(what, "convert") == 0;
+    bool converts = strcmp(what, "convert") == 0, sets = strcmp(what, "set") == 0;
 
+    if (sets || strcmp(what, "get") == 0 || strcmp(what, "diff") == 0) {
+        bool changes_one_node = sets && (c->given & SUBCOMMAND_ALL) == 0;
+        err_t e = server_choice_open(c, changes_one_node ? USE_LATER_ONE : USE_LATER, d);
+
+        if (e) {
+            return e;
+        }
+    }
     if (strcmp(what, "get") == 0) {
         return cmd_config_live_get(c, ret, d);
     }
-    if (strcmp(what, "set") == 0) {
+    if (sets) {
         return cmd_config_live_set(c, ret, d);
     }
     if (strcmp(what, "diff") == 0) {

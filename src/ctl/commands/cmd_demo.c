@@ -488,7 +488,7 @@ err_t
 cmd_demo_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     struct subcommand_session session = { .timeout = c->timeout, .way = c->link.way,
-                                          .in_shell = true };
+                                          .outsider = c->link.way, .in_shell = true };
     struct demo *demo;
     uint32_t nodes, keys, port;
     err_t e = c->session->in_shell ? err_set(d, ERR_INVALID, "already in a shell") : ERR_OK;

@@ -8,6 +8,7 @@
 #include "ctl/cli/keylist.h"
 #include "ctl/cli/member_poll.h"
 #include "ctl/cli/output.h"
+#include "ctl/cli/server_choice.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
@@ -206,5 +207,7 @@ cmd_key_list_run(struct subcommand_call *c, enum subcommand_exit *ret, struct er
     if (c->argc > 1) {
         return err_set(d, ERR_INVALID, "keys takes one prefix; quote a \"*\" from the shell");
     }
-    return keys_list(c, word, ret, d);
+    err_t e = server_choice_open(c, USE_LATER, d);
+
+    return e ? e : keys_list(c, word, ret, d);
 }

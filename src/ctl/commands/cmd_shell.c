@@ -331,8 +331,10 @@ cmd_shell_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
 {
     struct subcommand_session session = {
         .place = c->link.address,
+        .place_is_from_profile = c->server_is_from_profile,
         .timeout = c->timeout,
         .way = c->link.way,
+        .outsider = &c->outsider,
         .json = (c->given & SUBCOMMAND_JSON) != 0,
         .in_shell = true,
     };
