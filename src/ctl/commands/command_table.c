@@ -122,6 +122,12 @@ const struct subcommand command_table_rows[] = {
       " list|new|tenant|install|use|remove|rotate [ARG...]", "manage the cluster's encryption keys",
       cmd_cluster_keys_run },
 
+    { "init", "Settings", 1, INT_MAX, SUBCOMMAND_REPEATED | SUBCOMMAND_PORT | SUBCOMMAND_RENEW,
+      USE_NO_PROFILE, WORDS_FILE, " DIR [HOST[@ZONE]]... [OPTION]...",
+      "write a secure cluster's files, one folder for each role, or add to them", cmd_init_run },
+    { "install", "Settings", 1, 2, SUBCOMMAND_START, USE_NO_PROFILE, WORDS_FILE,
+      " DIR [HOST] [--start]",
+      "put a folder of init into place on this machine; \"-\" reads tar", cmd_install_run },
     { "config", "Settings", 1, INT_MAX, SUBCOMMAND_ALL, USE_BY_WORD, WORDS_FILE,
       " get|set|diff|check|convert [ARG]... [--all]",
       "get [NAME]... and set NAME=VALUE... show and change settings; diff compares them with the "

@@ -87,6 +87,11 @@ unsigned cmd_demo_choose(struct demo *d);
 /* Returns the number of nodes, running or not. They are numbered from 1. */
 unsigned cmd_demo_nodes(const struct demo *d);
 
+/* -- cmd_init.c, cmd_install.c ----------------------------------------------------------------- */
+
+err_t cmd_init_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+err_t cmd_install_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+
 /* -- cmd_inspect.c ----------------------------------------------------------------------------- */
 
 err_t cmd_inspect_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);

@@ -1,0 +1,272 @@
+/*
+ * cmd_install.c - puts a role's folder from `magpiectl init` into place: `magpiectl install`.
+ *
+ * It records each installed file in .NAME.installed, so that a later run recognizes edits.
+ * Tested in t/system/ctl_install.py.
+ */
+#include "base/lines.h"
+#include "crypto/keyring.h"
+#include "ctl/cli/profile.h"
+#include "ctl/cli/server_request.h"
+#include "ctl/commands/commands.h"
+#include "ctl/setup/machines.h"
+#include "encoding/tar.h"
+#include <pwd.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define START_MEMBER "systemctl enable magpied && systemctl restart magpied"
+#define START_GATEWAY                                                                              \
+    "systemctl disable --now magpied && systemctl enable magpied-gateway && "                      \
+    "systemctl restart magpied-gateway"
+
+struct install {
+    struct file_set files; /* of this machine */
+    const char *source;    /* the role's folder, or "-" for the archive */
+    struct buf archive;
+    const char *etc; /* the directory for configurations, relative to the root */
+};
+
+/* Returns a file of the source, or NULL. The paths of an archive never reach the file system. */
+static const char *
+source_find(struct install *in, const char *name)
+{
+    struct file_set *s = &in->files;
+    struct slice rest = slice_of(in->archive.ptr, in->archive.len);
+    const char *found = NULL;
+    struct tar_file file;
+
+    if (strcmp(in->source, "-") != 0) {
+        return file_set_read(s, file_set_text(s, "%s/%s", in->source, name));
+    }
+    while (!s->error) {
+        s->error = tar_take(&rest, &file, s->d);
+        if (s->error || !file.name.ptr) {
+            break;
+        }
+        if (slice_is(file.name, name)) {
+            if (found) {
+                file_set_fail(s, "the archive has more than one role's folder");
+            }
+            found = file_set_decode(s, name, file.content);
+        }
+    }
+    return found;
+}
+
+/* The same for a file that must exist. Never returns NULL. */
+static const char *
+source_need(struct install *in, const char *name)
+{
+    const char *text = source_find(in, name);
+
+    if (!text || text[0] == '\0') {
+        file_set_fail(&in->files, "%.99s has no %s; name a role's folder from init", in->source,
+                      name);
+        return "";
+    }
+    return text;
+}
+
+static const char *
+record_name(struct install *in, const char *name)
+{
+    return file_set_text(&in->files, "%s/.%s.installed", in->etc, name);
+}
+
+/* Installs a file. An edited file stays; that is an error if the source has changed too. */
+static void
+text_install(struct install *in, const char *name, const char *text, enum file_set_access access)
+{
+    struct file_set *s = &in->files;
+    const char *target = file_set_text(s, "%s/%s", in->etc, name);
+    const char *present = file_set_get(s, target);
+    const char *record = file_set_get(s, record_name(in, name));
+    bool is_edited = present && (!record || strcmp(present, record) != 0);
+    bool source_has_changed = !record || strcmp(record, text) != 0;
+
+    if (!is_edited) {
+        file_set_put(s, target, text, access);
+    } else if (source_has_changed && strcmp(present, text) != 0) {
+        file_set_fail(s,
+                      "%s/%s has edits; copy them into the folder's file, and move this one away",
+                      s->root, target);
+    }
+    file_set_put(s, record_name(in, name), text, FILE_SET_RECORD);
+}
+
+static void
+file_install(struct install *in, const char *name, enum file_set_access access)
+{
+    text_install(in, name, source_need(in, name), access);
+}
+
+/* True if each setting of old is in text too, or is the one that the packages install. */
+static bool
+conf_is_replaceable(struct file_set *s, const char *old, const char *text)
+{
+    for (struct slice rest = slice_of(old, strlen(old)); rest.len > 0;) {
+        const char *line = file_set_copy(s, lines_trim(lines_take(&rest)));
+        bool is_setting = line[0] != '\0' && line[0] != '#';
+
+        if (is_setting && strcmp(line, "listen = 127.0.0.1") != 0 &&
+            !file_set_has_line(text, line)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Installs a configuration. The first run replaces that of a package, and saves it as NAME.old. */
+static void
+conf_install(struct install *in, const char *name, const char *text)
+{
+    struct file_set *s = &in->files;
+    const char *target = file_set_text(s, "%s/%s", in->etc, name), *old = file_set_get(s, target);
+    bool is_first_run = !file_set_get(s, record_name(in, name));
+
+    if (is_first_run && old && strcmp(old, text) != 0 && conf_is_replaceable(s, old, text)) {
+        file_set_put(s, file_set_text(s, "%s.old", target), old, FILE_SET_PRIVATE);
+        file_set_put(s, target, text, FILE_SET_PUBLIC);
+    }
+    text_install(in, name, text, FILE_SET_PUBLIC);
+}
+
+/* The service rewrites its key file at each rotation, so that file is never replaced. */
+static void
+keys_install(struct install *in, const char *name, const char *target)
+{
+    struct file_set *s = &in->files;
+    const char *text = source_need(in, name), *present = file_set_get(s, target);
+    struct keyring offered = { 0 }, own = { 0 };
+
+    if (keyring_parse(slice_of(text, strlen(text)), &offered, NULL)) {
+        file_set_fail(s, "%s is not a key file", name);
+    } else if (!present) {
+        file_set_put(s, target, text, FILE_SET_STATE);
+    } else if (keyring_parse(slice_of(present, strlen(present)), &own, NULL)) {
+        file_set_fail(s, "%s/%s is not a key file; move it away", s->root, target);
+    } else if (own.tenant[0] != '\0' && strcmp(own.tenant, offered.tenant) != 0) {
+        file_set_fail(s, "%s/%s is of another team", s->root, target);
+    } else if (keyring_digest(&own) != keyring_digest(&offered)) {
+        fprintf(stderr, "magpiectl: kept %s/%s; %s\n", s->root, target,
+                own.stamp > offered.stamp
+                    ? "the folder's keys are outdated, so a new machine cannot join: copy a node's "
+                      "key file to node/cluster.keys, and run init again"
+                    : "the folder has other keys: if the service cannot join, remove this file "
+                      "and install again");
+    }
+}
+
+static void
+profile_install(struct install *in)
+{
+    const char *earlier = file_set_get(&in->files, record_name(in, "ca.pem"));
+    const char *ca = source_need(in, "ca.pem");
+
+    /* While a CA is replaced, one of the two files has both certificates. */
+    if (earlier && !strstr(earlier, ca) && !strstr(ca, earlier)) {
+        file_set_fail(&in->files, "%s/%s is of another cluster", in->files.root, in->etc);
+    }
+    file_install(in, "ca.pem", FILE_SET_PUBLIC);
+    file_install(in, "password", FILE_SET_PRIVATE);
+    conf_install(in, PROFILE_NAME, source_need(in, PROFILE_NAME));
+}
+
+/* Installs a node or a witness. host is NULL if it was not given. */
+static void
+member_install(struct install *in, const char *conf, const char *host)
+{
+    struct file_set *s = &in->files;
+    enum machine_role role =
+        file_set_value(s, conf, "witness", '=') ? MACHINE_WITNESS : MACHINE_NODE;
+    struct machines all = { 0 };
+
+    machines_parse(&all, s, source_need(in, "machines"));
+    const struct machine *own = host ? machines_find(&all, host) : machines_find_own(&all, role);
+
+    if (!own || own->role != role) {
+        file_set_fail(s, "after the folder, name this %s's address as it is in the file machines",
+                      machines_role_name(role));
+        return;
+    }
+    profile_install(in);
+    keys_install(in, "cluster.keys", "var/lib/magpie/.cluster.keys");
+    file_install(in, "node.key", FILE_SET_SERVICE);
+    file_install(in, "node.pem", FILE_SET_PUBLIC);
+    file_install(in, "users", FILE_SET_SERVICE);
+    if (file_set_value(s, conf, "pools_file", '=')) {
+        file_install(in, "pools", FILE_SET_PUBLIC);
+    }
+    if (own->zone) {
+        conf = file_set_text(s, "zone = %s\n%s", own->zone, conf);
+    }
+    conf_install(in, "magpie.conf", file_set_text(s, "host = %s\n%s", own->host, conf));
+}
+
+static void
+gateway_install(struct install *in, const char *conf, bool starts)
+{
+    struct file_set *s = &in->files;
+
+    if (starts && file_set_value(s, file_set_get(s, "etc/magpie/magpie.conf"), "join", '=')) {
+        file_set_fail(s, "--start would stop this machine's node; leave it out");
+    }
+    keys_install(in, "tenant.keys", "var/lib/magpied-gateway/tenant.keys");
+    conf_install(in, "magpied-gateway.conf", conf);
+}
+
+/* Installs the profile for the user that runs this program. */
+static void
+operator_install(struct install *in)
+{
+    char folder[PATH_MAX];
+
+    source_need(in, PROFILE_NAME);
+    if (!profile_own_folder(folder) || folder[0] != '/') {
+        file_set_fail(&in->files, "HOME is not set to an absolute path");
+        return;
+    }
+    in->etc = file_set_text(&in->files, "%s", folder + 1);
+    profile_install(in);
+}
+
+err_t
+cmd_install_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    const struct passwd *service = geteuid() == 0 ? getpwnam("magpie") : NULL;
+    const char *root = getenv("DESTDIR"), *start_command = NULL;
+    struct install in = { .source = c->argv[0], .etc = "etc/magpie" };
+    bool starts = (c->given & SUBCOMMAND_START) != 0;
+
+    (void)ret;
+    in.files = (struct file_set){ .root = root ? root : "", .folder_mode = 0755, .d = d };
+    in.files.service_uid = service ? service->pw_uid : getuid();
+    in.files.service_gid = service ? service->pw_gid : getgid();
+    if (strcmp(in.source, "-") == 0) {
+        in.files.error = server_request_path("-", &in.archive, d);
+    }
+    const char *member_conf = source_find(&in, "magpie.conf");
+    const char *gateway_conf = source_find(&in, "magpied-gateway.conf");
+
+    if (member_conf) {
+        member_install(&in, member_conf, c->argc > 1 ? c->argv[1] : NULL);
+        start_command = START_MEMBER;
+    } else if (gateway_conf) {
+        gateway_install(&in, gateway_conf, starts);
+        start_command = START_GATEWAY;
+    } else {
+        operator_install(&in);
+    }
+    if (start_command && !service && in.files.root[0] == '\0') {
+        file_set_fail(&in.files, "run this as root, on a machine that has the user magpie");
+    }
+    err_t e = file_set_commit(&in.files, (c->given & SUBCOMMAND_JSON) != 0);
+
+    buf_free(&in.archive);
+    /* NOLINTNEXTLINE(cert-env33-c): the command is a constant */
+    if (!e && starts && start_command && system(start_command) != 0) {
+        return err_set(d, ERR_IO, "failed: %s", start_command);
+    }
+    return e;
+}

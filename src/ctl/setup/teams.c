@@ -1,0 +1,158 @@
+#include "ctl/setup/teams.h"
+#include "ctl/cli/server_request.h"
+#include "ctl/setup/secrets.h"
+#include "settings/pools_file.h"
+
+#define NAME_LETTERS "abcdefghijklmnopqrstuvwxyz0123456789-_"
+#define PERCENT      (POOLS_WHOLE / 100)
+#define TEAM_RESERVE (15 * PERCENT)
+
+static const struct {
+    const char *name, *level;
+    uint32_t reserve;
+} uses[] = {
+    [TEAMS_SESSIONS] = { "sessions", "all", 10 * PERCENT },
+    [TEAMS_LOCKS] = { "locks", "quorum", 1 * PERCENT },
+};
+
+/* text may be NULL. Returns NULL after an error. The caller frees the result with pools_free(). */
+static struct pools *
+pools_parse(struct file_set *s, const char *text)
+{
+    struct pools_file file = { .text = text ? slice_of(text, strlen(text)) : SLICE("") };
+    struct pools *pools = pools_file_parse(&file);
+
+    if (!pools || file.errors > 0) {
+        file_set_fail(s, "node/pools would be invalid: %s", file.first.text);
+        pools_free(pools);
+        return NULL;
+    }
+    return pools;
+}
+
+/* True if the file has a line for this pool. */
+static bool
+pool_is_listed(const struct pools *pools, const char *name)
+{
+    const struct pool *pool = pools_find(pools, slice_of(name, strlen(name)));
+
+    return pool && pool->line > 0;
+}
+
+/* Appends a pool. It reserves the wanted share, but at most a quarter of what the others leave. */
+static void
+pool_add(struct file_set *s, const struct pools *pools, const char *line_start, const char *team,
+         uint32_t wanted)
+{
+    uint32_t left = POOLS_RESERVE_MAX;
+
+    for (unsigned id = 0; id < pools->id_count; id++) {
+        left -= pools->pool[id].reserve.share;
+    }
+    uint32_t reserve = wanted < left / 4 ? wanted : left / 4;
+    const char *line =
+        file_set_text(s, "%s reserve=%u%% users=%s", line_start, reserve / PERCENT, team);
+
+    file_set_append(s, "node/pools", line);
+}
+
+static const char *
+team_prefix(struct file_set *s, const char *team)
+{
+    return strcmp(team, TEAMS_DEFAULT) == 0 ? "" : file_set_text(s, "%s:", team);
+}
+
+void
+teams_add(struct file_set *s, const char *team, const char *seeds)
+{
+    const char *prefix = team_prefix(s, team), *pool = team;
+    const char *conf = file_set_text(
+        s,
+        "# A gateway that gives its clients one team's rights; see magpie.conf(5).\n"
+        "join = %s\nlisten = 127.0.0.1\nthreads = 1\nhttp = no\n"
+        "cluster_commands = no\ncluster_keys = /var/lib/magpied-gateway/tenant.keys\n",
+        seeds);
+    size_t len = strlen(team);
+
+    if (len == 0 || len > POOLS_NAME_MAX || strspn(team, NAME_LETTERS) != len || team[0] == '-' ||
+        strcmp(team, "admin") == 0) {
+        file_set_fail(s, "--team %.64s: a name consists of a-z, 0-9, _ and -, and is not admin",
+                      team);
+        return;
+    }
+    if (prefix[0] != '\0') {
+        pool = file_set_text(s, "%s prefix=%s", team, prefix);
+        conf = file_set_text(s, "%skey_prefix = %s\n", conf, prefix);
+    }
+    struct pools *pools = pools_parse(s, file_set_get(s, "node/pools"));
+
+    secrets_add_login(s, team);
+    if (pools && !pool_is_listed(pools, team)) {
+        pool_add(s, pools, pool, team, TEAM_RESERVE);
+    }
+    pools_free(pools);
+    secrets_derive_keys(s, file_set_text(s, "gateway-%s/tenant.keys", team), team);
+    file_set_create(s, file_set_text(s, "gateway-%s/magpied-gateway.conf", team), conf);
+}
+
+/* True if a pool has exactly this prefix, and its name starts with stem. */
+static bool
+prefix_is_listed(struct file_set *s, const struct pools *pools, const char *prefix,
+                 const char *stem)
+{
+    /* The parser decodes the prefix, which may have escapes such as %20. */
+    struct pools *alone = pools_parse(s, file_set_text(s, "%s prefix=%s", stem, prefix));
+    bool is_listed = false;
+
+    if (alone && alone->prefix_count > 0) {
+        const struct pool_prefix *found = pools_prefix_of(pools, alone->prefix[0].bytes);
+
+        is_listed = found && slice_eq(found->bytes, alone->prefix[0].bytes) &&
+                    strncmp(pools->pool[found->pool].name, stem, strlen(stem)) == 0;
+    }
+    pools_free(alone);
+    return is_listed;
+}
+
+bool
+teams_add_prefix(struct file_set *s, const char *word, enum teams_use use)
+{
+    const char *sign = strchr(word, '='), *own = sign ? sign + 1 : word;
+    const char *team =
+        sign ? file_set_copy(s, slice_of(word, (size_t)(sign - word))) : TEAMS_DEFAULT;
+    const char *prefix = file_set_text(s, "%s%s", team_prefix(s, team), own);
+    const char *stem = file_set_text(s, "%s.%s", team, uses[use].name), *name = stem;
+    struct pools *pools = pools_parse(s, file_set_get(s, "node/pools"));
+    bool is_new = false;
+
+    if (!pools || !pool_is_listed(pools, team) || server_request_check(own, "", NULL)) {
+        file_set_fail(s,
+                      "--%s %.99s: expected TEAM=PREFIX, with one of the teams and without blanks",
+                      uses[use].name, word);
+    } else if (!prefix_is_listed(s, pools, prefix, stem)) {
+        for (unsigned number = 2; pool_is_listed(pools, name); number++) {
+            name = file_set_text(s, "%s%u", stem, number);
+        }
+        pool_add(s, pools, file_set_text(s, "%s prefix=%s level=%s", name, prefix, uses[use].level),
+                 team, uses[use].reserve);
+        is_new = true;
+    }
+    pools_free(pools);
+    return is_new;
+}
+
+void
+teams_finish(struct file_set *s)
+{
+    struct pools *pools = pools_parse(s, file_set_get(s, "node/pools"));
+
+    for (unsigned i = 0; pools && i < pools->tenant_count; i++) {
+        const char *team = file_set_copy(s, pools->tenant[i].name);
+        const char *name = file_set_text(s, "gateway-%s/tenant.keys", team);
+
+        if (file_set_get(s, name)) {
+            secrets_derive_keys(s, name, team);
+        }
+    }
+    pools_free(pools);
+}

@@ -1,0 +1,20 @@
+/*
+ * teams.h - adds teams and their pools to a folder of `magpiectl init`.
+ *
+ * A team has a login, a pool of the keys that start with "TEAM:", and a gateway's folder. The keys
+ * of the team "default" have no prefix. Errors go to the file set. Tested in t/system/ctl_init.py.
+ */
+#pragma once
+#include "ctl/setup/file_set.h"
+
+#define TEAMS_DEFAULT "default"
+
+enum teams_use { TEAMS_SESSIONS, TEAMS_LOCKS };
+
+/* Adds what the team lacks. seeds is the value of its gateway's setting join. */
+void teams_add(struct file_set *s, const char *team, const char *seeds);
+/* Gives the keys of [TEAM=]PREFIX a pool with the write level that this use needs. Returns false
+ * if they have one already. */
+bool teams_add_prefix(struct file_set *s, const char *word, enum teams_use use);
+/* Checks node/pools, and updates the key files of all gateways after a key rotation. */
+void teams_finish(struct file_set *s);

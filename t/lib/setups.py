@@ -1,0 +1,62 @@
+"""Runs `magpiectl init` and `install`, and starts servers from the installed files.
+
+Each machine is a folder that stands for its root, with a loopback address of its own.
+"""
+
+import contextlib
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+
+from cluster import PATIENT, free_row
+from pages import CTL
+from server import DEADLINE, Server
+
+NET = f"127.{os.getpid() >> 8 & 127}.{os.getpid() & 255}."  # in place of 10.0.0.
+FIRST = ("N1@east N2@east N3@west --witness N9@third --team shop --team blog "
+         "--sessions shop=s: --locks shop=lock:")
+
+
+def files(folder):
+    """Returns the content of each file below a folder, by its relative path."""
+    return {str(p.relative_to(folder)): p.read_text() for p in folder.rglob("*") if p.is_file()}
+
+
+class Site(contextlib.ExitStack):
+    """A scratch folder with the operator's home, the folder "cache" of init, and the machines."""
+
+    def __init__(self):
+        super().__init__()
+        self.top = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="magpie-t-")))
+        self.cache = self.top / "cache"
+        self.port = free_row(1, "0.0.0.0")
+
+    def ctl(self, *words, data=b"", **variables):
+        """Returns the exit code and all output of magpiectl on the operator's machine."""
+        done = subprocess.run([CTL, *map(str, words)], cwd=self.top, input=data, check=False,
+                              env={"HOME": str(self.top), **variables}, timeout=2 * DEADLINE,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        return done.returncode, done.stdout.decode()
+
+    def init(self, line):
+        """Runs init with a line in which "N" stands for the network."""
+        return self.ctl("init", "cache", *line.replace("N", NET).split(), "--port", self.port)
+
+    def install(self, role, machine, *words, **more):
+        """Installs a role's folder on a machine."""
+        return self.ctl("install", "-" if role == "-" else self.cache / role, *words,
+                        DESTDIR=str(self.top / machine), **more)
+
+    def start(self, machine, host=None, *more):
+        """Starts a machine's node at its address, or else its gateway, as the unit would."""
+        root = self.top / machine
+        name = "magpie.conf" if host else "magpied-gateway.conf"
+        text = (root / "etc/magpie" / name).read_text()
+        (root / name).write_text(text.replace("= /", f"= {root}/"))
+        own = ["-p", self.port, "-m", 64, *PATIENT] if host else ["--weight=0", "--require-join"]
+        server = Server("--config", root / name, "-t", 1, *own, *more, host=host or "127.0.0.1")
+        self.callback(shutil.rmtree, server.dir, ignore_errors=True)
+        self.callback(server.kill)  # the last nodes of an orderly stop would wait for a drain
+        return server

@@ -1,0 +1,195 @@
+#!/usr/bin/python3
+"""Tests `magpiectl init`, without a server."""
+
+import fcntl
+import json
+import os
+import re
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import tap  # noqa: E402
+from server import program_exists  # noqa: E402
+from setups import FIRST, NET, Site, files  # noqa: E402
+
+
+def changed(before, after):
+    """Returns the names of the files that are new, gone or different."""
+    return sorted(name for name in {*before, *after} if before.get(name) != after.get(name))
+
+
+def each_role_has_only_its_secrets():
+    """Searches all files for each secret."""
+    with Site() as site:
+        site.init(FIRST)
+        made = files(site.cache)
+        passwords = dict(line.split(":") for line in made["node/users"].split())
+        for name, secret, roles in (
+            ("the CA's key", made["ca.key"], {"ca.key"}),
+            ("the cluster key", re.search(r"\S{43}=", made["node/cluster.keys"])[0],
+             {"node", "witness"}),
+            ("the certificate's key", made["node/node.key"], {"node", "witness"}),
+            ("the operator's password", passwords["admin"], {"node", "witness", "operator"}),
+            ("a team's password", passwords["shop"], {"node"}),
+            ("a team's key", made["gateway-shop/tenant.keys"], {"gateway-shop"}),
+        ):
+            tap.is_({path.split("/")[0] for path in made if secret in made[path]}, roles, name)
+        tap.is_({p.stat().st_mode & 0o777 for p in (site.cache, *site.cache.rglob("*"))},
+                {0o600, 0o700}, "only the owner reads the folders")
+        site.install("node", "m", NET + "3")
+        tap.is_({p.name for p in (site.top / "m").rglob("*") if p.is_file()
+                 and p.stat().st_mode & 0o077},
+                {"ca.pem", "node.pem", "magpie.conf", "magpiectl.conf", "pools"}, "installed modes")
+        tap.ok(f"host = {NET}3\nzone = west\n" in files(site.top / "m")["etc/magpie/magpie.conf"],
+               "the machine gets its address and zone")
+
+
+def later_runs_only_add():
+    """Each row: the arguments, and the files that they change."""
+    with Site() as site:
+        site.init(FIRST)
+        for name, old, new in (("node/pools", "reserve=15% users=blog\n", "users=blog\n# mine\n"),
+                               ("node/magpie.conf", "auto", "8g"),
+                               ("node/users", "blog:", "blog:x"),
+                               ("node/magpie.conf", "replicas = 3\n", "")):
+            (site.cache / name).write_text((site.cache / name).read_text().replace(old, new))
+        certs = ["node/node.pem", "witness/node.pem"]
+        lists = ["node/machines", "node/magpiectl.conf",
+                 "operator/magpiectl.conf", "witness/magpiectl.conf"]
+        for line, want in (
+            (FIRST, []), ("", []), ("N2@east --team blog", []), ("--renew", certs),
+            ("N4@west", certs + lists), ("--sessions shop=a%20b", ["node/pools"]),
+            ("--sessions shop=a%20b", []),
+            ("--team wiki", ["gateway-wiki/magpied-gateway.conf", "gateway-wiki/tenant.keys",
+                             "node/pools", "node/users"]),
+        ):
+            before = files(site.cache)
+            code, said = site.init(line)
+            after = files(site.cache)
+            tap.is_((code, changed(before, after)), (0, sorted(want)), f"init {line}", said)
+            tap.ok(all(after[n].startswith(before[n]) for n in before if n not in certs),
+                   "every earlier line stays")
+        (site.cache / "node/node.pem").write_text("of another CA")
+        tap.is_((site.init("N5@west")[0], site.init("--renew")[0], files(site.cache)[certs[0]]),
+                (0, 2, "of another CA"), "so does a certificate that is not from init")
+
+
+def same_command_completes_an_interrupted_run():
+    """Keeps only the files that a run has written up to some point."""
+    for line in FIRST, "N1":
+        with Site() as site:
+            order = re.findall(r"wrote cache/(.*)", site.init(line)[1])
+            wrong = []
+            for count in range(len(order)):
+                for name in order[count:]:
+                    (site.cache / name).unlink()
+                before = files(site.cache)
+                code = site.init(line)[0]
+                if (code, changed(before, files(site.cache))) != (0, sorted(order[count:])):
+                    wrong.append(order[count])
+            tap.is_((len(order) > 15, wrong), (True, []), line)
+
+
+def bad_input_writes_nothing():
+    """Each row: earlier arguments, a file to remove, the arguments, and a part of the error."""
+    for earlier, removed, line, want in (
+        ("", "", "", "name the nodes"), ("", "", "N1:11211", "--port sets"),
+        ("", "", "N256", "expected HOST"), ("", "", "0.0.0.0", "expected HOST"),
+        ("", "", "a,b", "expected HOST"), ("", "", "N1@", "zone"), ("", "", "N1@a N2", "all nodes"),
+        ("", "", "N1 --witness N2", "needs zones"), ("", "", "N1@a --witness N2@a", "its own"),
+        ("", "", "N1 --team ../x", "a name consists"), ("", "", "N1 --team admin", "not admin"),
+        ("", "", "N1 N2 --locks l:", "three nodes"), ("", "", "N1 --sessions x=s:", "the teams"),
+        ("", "", "N1 --team a --sessions s:", "TEAM=PREFIX"),
+        ("", "", "N1 --sessions %", "invalid"), ("", "", "[::1]", "expected HOST"),
+        ("", "", "N1 N2 N3 --sessions k --locks k", "invalid"),
+        ("N1@a", "", "N1@b", "another zone"), ("N1", "ca.key", "N2", "put it back"),
+        ("N1", "node/cluster.keys", "", "put it back"), ("N1", "node/users", "", "put it back"),
+        ("N1", "node/node.key", "--renew", "put it back"),
+    ):
+        with Site() as site:
+            assert not earlier or site.init(earlier)[0] == 0
+            if removed:
+                (site.cache / removed).unlink()
+            before = files(site.top)
+            code, said = site.init(line)
+            tap.ok(code == 2 and want in said and files(site.top) == before and
+                   site.cache.exists() == bool(earlier), f"{removed} {line}", said)
+
+
+def damaged_file_is_an_error():
+    """Init reads each file of the folder node."""
+    with Site() as site:
+        site.init(FIRST)
+        for path in sorted((site.cache / "node").iterdir()):
+            text = path.read_text()
+            path.write_text("\0")
+            tap.is_(site.init("N4@west"),
+                    (2, f"magpiectl: cache/node/{path.name} is not a text file\n"), path.name)
+            path.write_text(text)
+
+
+def second_run_on_a_folder_is_refused():
+    """The test holds the lock, as a running init does."""
+    with Site() as site:
+        site.init("N1")
+        before, lock = files(site.top), os.open(site.cache, os.O_RDONLY)
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        tap.is_((site.init("N2"), files(site.top) == before),
+                ((3, "magpiectl: cache: another init is running; try again\n"), True), "locked")
+        os.close(lock)
+        tap.is_(site.init("N2")[0], 0, "free")
+
+
+def json_names_the_written_files():
+    """Of init and of install."""
+    with Site() as site:
+        tap.is_(sorted(json.loads(site.init("N1 --json")[1])["files"]), sorted(files(site.top)),
+                "init")
+        tap.is_(json.loads(site.init("--json")[1]), {"files": []}, "a run without a change")
+        tap.is_(json.loads(site.install("gateway-default", "g", "--json")[1])["files"],
+                [f"{site.top}/g/var/lib/magpied-gateway/tenant.keys",
+                 f"{site.top}/g/etc/magpie/magpied-gateway.conf"], "install")
+
+
+def files_with_crlf_and_a_bom_mean_the_same():
+    """As an editor on Windows saves them."""
+    with Site() as site:
+        site.init(FIRST)
+        site.install("node", "a", NET + "1")
+        for name, text in files(site.cache).items():
+            (site.cache / name).write_bytes(b"\xef\xbb\xbf" + text.replace("\n", "\r\n").encode())
+        tap.is_(site.init(FIRST), (0, ""), "init finds nothing to add")
+        tap.is_(site.install("node", "a", NET + "1"), (0, ""), "nor does install")
+        for data, want in (("a node".encode("utf-16"), "UTF-16"), (b"#\na nod", "line 2: expected"),
+                           (b"a node b c", "line 1: expected"), (b"a,b node", "expected HOST"),
+                           (b"a node\na node", "listed already")):
+            (site.cache / "node/machines").write_bytes(data)
+            code, said = site.init("")
+            tap.ok(code == 2 and want in said, want, said)
+
+
+def rotated_key_reaches_the_other_folders():
+    """A key file with a later stamp stands for that of a node after a rotation."""
+    with Site() as site:
+        site.init(FIRST)
+        site.install("node", "m", NET + "1")
+        rotated = "stamp 5\n" + "A" * 43 + "=\n"
+        (site.top / "m/var/lib/magpie/.cluster.keys").write_text(rotated)
+        tap.ok("keys are outdated" in site.install("node", "m", NET + "1")[1], "install warns")
+        (site.cache / "node/cluster.keys").write_text(rotated)
+        before = files(site.cache)
+        tap.is_((site.init("")[0], changed(before, files(site.cache))),
+                (0, ["gateway-blog/tenant.keys", "gateway-shop/tenant.keys",
+                     "witness/cluster.keys"]), "init derives them again")
+        tap.is_(site.install("node", "m", NET + "1"), (0, ""), "the warning is gone")
+
+
+if __name__ == "__main__":
+    program_exists()
+    tap.run([each_role_has_only_its_secrets, later_runs_only_add,
+             same_command_completes_an_interrupted_run, bad_input_writes_nothing,
+             damaged_file_is_an_error, second_run_on_a_folder_is_refused,
+             json_names_the_written_files, files_with_crlf_and_a_bom_mean_the_same,
+             rotated_key_reaches_the_other_folders])

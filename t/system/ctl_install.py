@@ -1,0 +1,159 @@
+#!/usr/bin/python3
+"""Tests `magpiectl install`, without a server."""
+
+import gzip
+import io
+import os
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import tarfile
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import tap  # noqa: E402
+from server import program_exists  # noqa: E402
+from setups import NET, Site, files  # noqa: E402
+
+
+def install_keeps_what_the_machine_has():
+    """It refuses before it writes anything."""
+    def refused(want, *words, **more):
+        before = files(site.top)
+        code, said = site.install(*words, **more)
+        tap.ok(code == 2 and want in said and files(site.top) == before, want, said)
+
+    with Site() as site:
+        site.init("N1 N2 --team shop --team blog")
+        etc, node = site.top / "m/etc/magpie", ("node", "m", NET + "1")
+        etc.mkdir(parents=True)
+        (etc / "magpie.conf").write_text("listen = 127.0.0.1\nmemory_limit = 8g\n")
+        refused("magpie.conf has edits", *node)
+        (etc / "magpie.conf").write_text("# the package's\nlisten = 127.0.0.1\n")
+        refused("name this node's address", "node", "m")
+        refused("name this node's address", "node", "m", NET + "3")
+        refused("name a role's folder", "", "m")
+        tap.is_((site.install(*node)[0], files(etc)["magpie.conf.old"][:5]), (0, "# the"),
+                "the package's file is replaced, and saved")
+        for path in etc / "magpie.conf", site.top / "m/var/lib/magpie/.cluster.keys":
+            path.write_text(path.read_text() + "# changed here\n")
+        (etc / "pools").chmod(0o640)
+        site.init("--team wiki --renew")
+        tap.is_(sorted(re.findall(r"wrote .*/(.*)", site.install(*node)[1])),
+                ["node.pem", "pools", "users"], "edits and keys stay while other files change")
+        tap.is_((etc / "pools").stat().st_mode & 0o777, 0o640, "so does a mode")
+        site.init("--team news --sessions shop=s:")
+        refused("magpie.conf has edits", *node)
+        refused("would stop this machine's node", "gateway-shop", "m", "--start")
+        site.install("gateway-shop", "g")
+        refused("of another team", "gateway-blog", "g")
+        shutil.rmtree(site.cache)
+        site.init("N1")
+        refused("of another cluster", *node)
+
+
+def install_reads_tar_and_starts_the_unit():
+    """A script stands in for systemctl."""
+    def tar(*names):
+        return subprocess.run(["tar", "c", *names], cwd=site.top, stdout=subprocess.PIPE,
+                              check=True).stdout
+
+    with Site() as site:
+        site.init("N1")
+        (site.top / "systemctl").write_text('#!/bin/sh\necho "$@" >> calls\n')
+        (site.top / "systemctl").chmod(0o755)
+        path, host = {"PATH": str(site.top)}, NET + "1"
+        site.install("node", "a", host, **path)
+        site.install("-", "b", host, "--start", data=tar("cache/node"), **path)
+        site.install("-", "g", "--start", data=tar("cache/gateway-default"), **path)
+        tap.ok(files(site.top / "a") == files(site.top / "b") != {}, "tar gives the same files")
+        tap.is_((site.top / "calls").read_text().splitlines(),
+                ["enable magpied", "restart magpied", "disable --now magpied",
+                 "enable magpied-gateway", "restart magpied-gateway"], "only --start starts")
+        for name, data in {"all roles": tar("cache"), "a part": tar("cache/node")[:3000],
+                           "nothing": b"", "no archive": b"7" * 2000}.items():
+            tap.is_((site.install("-", "c", host, data=data)[0], (site.top / "c").exists()),
+                    (2, False), name)
+
+
+def own_address_is_found_if_one_machine_has_it():
+    """Each row: the nodes, and the one that is this machine."""
+    name = socket.gethostname()
+    rows = [("N1 127.0.0.1 N2", "127.0.0.1"), ("N1 N2", None)]
+    if re.fullmatch(r"[a-z][a-z0-9.-]{0,62}", name):
+        rows += [(f"N1 {name}", name), (f"127.0.0.1 {name}", None)]
+    wrong = []
+    for nodes, own in rows:
+        with Site() as site:
+            site.init(nodes)
+            said = site.install("node", "m")[1]
+            conf = files(site.top).get("m/etc/magpie/magpie.conf", "")
+            if not (conf.startswith(f"host = {own}\n") if own else "name this node's" in said):
+                wrong.append((nodes, said))
+    tap.is_(wrong, [], "by an address or the host name")
+
+
+def archive(site, form, folder, *more):
+    """Returns a gateway's files as macOS packs them, after more (header, content) pairs."""
+    out = io.BytesIO()
+    with tarfile.open(fileobj=out, mode="w", format=form, pax_headers={"comment": "global"}) as tar:
+        for info, data in more:
+            info.size = len(data)
+            tar.addfile(info, io.BytesIO(data))
+        for name, text in files(site.cache / "gateway-default").items():
+            for path, data in ("._" + name, b"\0\5\26\7"), (name, text.encode()):
+                info = tarfile.TarInfo(f"{folder}/{path}")
+                info.size, info.pax_headers = len(data), {"SCHILY.xattr.com.apple.x": "a\nb"}
+                tar.addfile(info, io.BytesIO(data))
+    return out.getvalue()
+
+
+def each_tar_format_gives_the_same_files():
+    """Each format has its own way for a long path."""
+    with Site() as site:
+        site.init("N1")
+        site.install("gateway-default", "want")
+        for form in "USTAR", "GNU", "PAX":
+            for folder in ".", "../../x", "a" * 60 + "/" + "b" * 60:
+                data = archive(site, getattr(tarfile, form + "_FORMAT"), folder)
+                said = site.install("-", "got", data=data)[1]
+                tap.ok(files(site.top / "got") == files(site.top / "want") != {},
+                       f"{form} {folder[:9]}", said)
+                shutil.rmtree(site.top / "got", ignore_errors=True)
+
+
+def bad_archive_is_refused():
+    """Each row: what is wrong, the archive, and a part of the error."""
+    def after(kind, data=b""):
+        info = tarfile.TarInfo("first")
+        info.type = kind
+        return archive(site, tarfile.USTAR_FORMAT, "g", (info, data))
+
+    with Site() as site:
+        site.init("N1")
+        good, huge = archive(site, tarfile.USTAR_FORMAT, "g"), tarfile.TarInfo("huge")
+        huge.size = 8**11 - 1
+        for name, data, want in (
+            ("a part of a header", good[:511], "complete"),
+            ("a part of a file", good[:514], "complete"),
+            ("no end mark", good[:1024], "complete"),
+            ("a size beyond the end", huge.tobuf() + good, "complete"),
+            ("a changed header", b"X" + good[1:], "damaged"),
+            ("gzip", gzip.compress(good, 0), "compressed"),
+            ("a link", after(tarfile.SYMTYPE), "tar -h"),
+            ("a pax record beyond its header", after(tarfile.XHDTYPE, b"99 path=a\n"), "pax"),
+            ("an empty pax record", after(tarfile.XHDTYPE, b"0 path=a\n"), "pax"),
+            ("a pax record without a length", after(tarfile.XHDTYPE, b"path"), "pax"),
+        ):
+            code, said = site.install("-", "m", data=data)
+            tap.ok(code == 2 and want in said and not (site.top / "m").exists(), name, said)
+
+
+if __name__ == "__main__":
+    program_exists()
+    tap.run([install_keeps_what_the_machine_has, install_reads_tar_and_starts_the_unit,
+             own_address_is_found_if_one_machine_has_it, each_tar_format_gives_the_same_files,
+             bad_archive_is_refused])
