@@ -1,7 +1,7 @@
-# magpie.yaml with TLS, logins and the cluster's keys.  The folder "magpie" is made as
-# doc/security.md says at "A secure cluster"; clients connect to the host "magpie", for which its
-# certificate is:
-#   kubectl create secret generic magpie --from-file=magpie
+# magpie.yaml with TLS, logins and the cluster's keys.  Clients connect to the host "magpie", for which
+# the certificate is (doc/setup.md):
+#   magpiectl init cache magpie
+#   kubectl create secret generic magpie --from-file=cache/node
 #   kubectl apply -k contrib/kubernetes
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

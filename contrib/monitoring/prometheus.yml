@@ -4,7 +4,7 @@
 # With TLS and authentication, add
 #     scheme: https
 #     tls_config: {ca_file: ca.pem, server_name: magpie}
-#     basic_auth: {username: app, password_file: password}
+#     basic_auth: {username: admin, password_file: password}
 global:
   scrape_interval: 15s
 rule_files: [magpie.rules.yml]

@@ -1,81 +1,98 @@
 #!/usr/bin/python3
-"""Runs the examples of doc/security.md with loopback addresses and temporary directories.
+"""Runs the commands of doc/setup.md with loopback addresses, and a folder for each machine.
 
-The test starts the nodes itself, in place of scp and systemctl."""
+Functions stand in for ssh and systemctl, so the test starts the servers itself. The machines share
+one network interface, so the function ssh tells install the address."""
 
-import doctest
-import glob
 import os
 import re
 import shutil
-import subprocess
+import ssl
 import sys
-import tempfile
 
 sys.dont_write_bytecode = True
-TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
-sys.path.insert(0, os.path.join(TOP, "t", "lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-import certs  # noqa: E402
 import pages  # noqa: E402
 import tap  # noqa: E402
-from cluster import free_row  # noqa: E402
-from server import Server, program_exists  # noqa: E402
+from server import program_exists, wait_until  # noqa: E402
+from setups import NET, Site  # noqa: E402
 
-NET = "127.%d.%d." % (os.getpid() >> 8 & 127, os.getpid() & 255)  # in place of 10.0.0.
-PYTHON = "/usr/bin/python3"  # has Debian's libraries
-
-
-def localize(text, home):
-    """Replaces the page's addresses, directories and user."""
-    text = re.sub(r"^(scp|systemctl) .*\n", "", text, flags=re.M).replace("10.0.0.", NET)
-    text = text.replace("-o magpie", "-o %d" % os.getuid())
-    text = text.replace("-g magpie", "-g %d" % os.getgid())
-    return text.replace("/var/lib/magpie", home + "/lib").replace("/etc/magpie", home + "/etc")
+SETUP, CHANGES = pages.blocks("doc/setup.md", "sh")
+SHELL = """set -e -o pipefail
+unset MAGPIECTL_PROFILE XDG_CONFIG_HOME
+export HOME=$PWD PATH=$PWD:$PATH
+ln -sf /bin/true systemctl
+ssh() { DESTDIR=$PWD/m${1##*.} "${@:2}" "${1#*@}"; }
+"""
 
 
-def node(home, number, port):
-    """Starts a node with its own copy of the key file, as on its own machine."""
-    keys = shutil.copy(home + "/lib/.cluster.keys", "%s/lib/%d.keys" % (home, number))
-    return Server("--config", home + "/etc/magpie.conf", "-p", port, "--cluster-keys", keys,
-                  host=NET + str(number))
+def run(site, script):
+    """Runs commands of the page."""
+    script = script.replace("10.0.0.", NET).replace("init cache", f"init cache --port {site.port}")
+    said = pages.shell(site.top, SHELL + script + "echo done")
+    tap.ok(said.endswith("done\n"), script.splitlines()[0], said)
 
 
-def ask(folder, port, text):
-    """Runs the Python session."""
-    if not glob.glob("/usr/lib/python3/dist-packages/pymemcache"):
-        tap.skip("from an application", "no python3-pymemcache")
-        return
-    text = text.replace("10.0.0.", NET).replace("11211", str(port))
-    lines = doctest.DocTestParser().get_examples(text)
-    program = "".join("got = %s\nif got is not None: print(repr(got))\n" % line.source.strip()
-                      if line.want else line.source for line in lines)
-    done = subprocess.run([PYTHON, "-c", program], cwd=folder, stdout=subprocess.PIPE,
-                          stderr=subprocess.PIPE, timeout=60, check=False)
-    tap.is_(done.stdout.decode(), "".join(line.want for line in lines), "from an application",
-            done.stderr.decode()[-1000:])
+def gateway(site, machine):
+    """Starts a gateway, and returns a connection once it has stored the machine's name."""
+    conn = site.enter_context(site.start(machine).conn())
+    assert wait_until(lambda: conn.set(b"k", machine.encode()) == b"STORED\r\n")
+    return conn
 
 
-def recipe():
-    """Sets the cluster up with keys alone, then with peer certificates too."""
-    def blocks(language):
-        return "".join(pages.blocks("doc/security.md", language))
+def five_machines_are_set_up_and_changed():
+    """After a key rotation, they get a node, a team and a new certificate."""
+    console = pages.blocks("doc/setup.md", "console")[0]
+    tap.is_(len(re.findall(r"^(tar|magpiectl|\$) ", SETUP + console, re.M)), 8, "eight commands")
+    with Site() as site:
+        run(site, SETUP)
+        for n in 1, 2, 3:
+            site.start(f"m{n}", f"{NET}{n}")
+        pages.check(site.top, console, SHELL)
+        shop = gateway(site, "m11")
+        tap.is_(gateway(site, "m12").get(b"k"), b"m12", "the gateways serve")
 
-    with tempfile.TemporaryDirectory(prefix="magpie-t-") as home:
-        said = pages.shell(home, "set -e\n%s\nopenssl verify -x509_strict -CAfile ca.pem node.pem"
-                           % localize(blocks("sh"), home))
-        tap.ok(said.endswith("node.pem: OK\n"), "the files pass strict verification", said)
-        for more in "", blocks("ini"):
-            with open(home + "/etc/magpie.conf", "a") as file:
-                file.write(localize(more, home))
-            port = free_row(1, "0.0.0.0")
-            with node(home, 1, port), node(home, 2, port), node(home, 3, port):
-                pages.check(home + "/magpie", re.sub(r"10\.0\.0\.(\d)", r"%s\1:%d" % (NET, port),
-                                                     blocks("console")))
-                ask(home + "/magpie", port, blocks("pycon"))
+        pages.check(site.top, pages.blocks("doc/security.md", "console")[0],
+                    SHELL + "exec 2> said\n")
+        tap.ok("init is now outdated" in (site.top / "said").read_text(), "the rotation warns")
+        assert site.install("gateway-blog", "late")[0] == 0
+        late = site.start("late")
+        tap.ok(wait_until(lambda: b"missed rotation" in late.once(b"set k 0 0 1\r\nx\r\n")),
+               "a gateway from the outdated folder names the cause")
+        late.kill()
+        shutil.copy(site.top / "m1/var/lib/magpie/.cluster.keys", site.cache / "node/cluster.keys")
+        run(site, CHANGES + SETUP.split("\n", 2)[2].replace(" --start", ""))
+        tap.ok("remove this file" in site.install("gateway-blog", "late")[1], "install has the cure")
+        (site.top / "late/var/lib/magpied-gateway/tenant.keys").unlink()
+        site.install("gateway-blog", "late")
+        tap.is_(gateway(site, "late").get(b"k"), b"late", "which works")
+        assert site.install("node", "m4", NET + "4")[0] == site.install("gateway-wiki", "w")[0] == 0
+        fourth, there = site.start("m4", NET + "4"), ("-s", f"{NET}4:{site.port}")
+        tap.is_(gateway(site, "w").get(b"k"), b"w", "a new team needs no restart")
+        tap.is_(site.ctl(*there, "sync-status", "--wait", 60)[1],
+                re.compile(r"in sync: 4 nodes.*\n"), "a new node joins")
+        renewed = (site.cache / "node/node.pem").read_text()
+        tap.ok(wait_until(lambda: ssl.get_server_certificate((NET + "1", site.port)) in renewed),
+               "a running node loads the new certificate")
+        tap.is_((site.ctl(*there, "drain")[0], fourth.wait(), shop.get(b"k")), (0, 0, b"m11"),
+                "the operator drains the new node")
+
+
+def files_serve_as_peer_certificates():
+    """With the settings of doc/security.md."""
+    with Site() as site:
+        site.init("N1 N2")
+        with open(site.cache / "node/magpie.conf", "a") as conf:
+            conf.write(pages.blocks("doc/security.md", "ini")[0])
+        site.ctl("install", "cache/operator")
+        for n in 1, 2:
+            site.install("node", f"m{n}", f"{NET}{n}")
+            site.start(f"m{n}", f"{NET}{n}")
+        tap.is_(site.ctl("sync-status", "--wait", 60), (0, "in sync: 2 nodes, each key on 2\n"),
+                "the nodes accept each other")
 
 
 if __name__ == "__main__":
     program_exists()
-    certs.program_exists()
-    tap.run([recipe])
+    tap.run([five_machines_are_set_up_and_changed, files_serve_as_peer_certificates])

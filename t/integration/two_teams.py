@@ -24,7 +24,10 @@ from server import wait_until  # noqa: E402
 PAGE = pathlib.Path(pages.TOP, "doc", "pools.md").read_text()
 SECTION = PAGE.partition("## Two teams on one cluster")[2].partition("\n## ")[0]
 BLOCK = dict(re.findall(r"^```(\w+)\n(.*?)^```$", SECTION, re.M | re.S))
-STATE = "/var/lib/magpie-gateway/"
+STATE = "/var/lib/magpied-gateway/"
+SHOP = """CACHES = {"default": {"BACKEND": "django.core.cache.backends.memcached.PyMemcacheCache",
+                      "LOCATION": "127.0.0.1:11211"}}"""
+BLOG = 'config.cache_store = :mem_cache_store, "127.0.0.1:11211"'
 USED = {f.heading: f for f in frameworks.FRAMEWORKS if not f.variant}
 DJANGO = """%s
 from django.conf import settings
@@ -58,12 +61,12 @@ def run(gateway, *command):
 
 def django(gateway, code=""):
     """Runs code in the shop."""
-    return run(gateway, "/usr/bin/python3", "-c", DJANGO % (BLOCK["python"], code))
+    return run(gateway, "/usr/bin/python3", "-c", DJANGO % (SHOP, code))
 
 
 def rails(gateway, code="", options=""):
     """Runs code in the blog."""
-    return run(gateway, "ruby", "-e", RAILS % (BLOCK["ruby"].strip() + options, code))
+    return run(gateway, "ruby", "-e", RAILS % (BLOG + options, code))
 
 
 def options_of(team):
@@ -80,9 +83,9 @@ def teams():
         f.users.write_text(f"{operators}:pw\nshop:pw\nblog:pw\n")
         c = stack.enter_context(keyrings.new_cluster(3, operators=operators, **f.settings))
         for team in "shop", "blog":
-            words = BLOCK["sh"].replace("shop", team).split()[1:]
-            pathlib.Path(keyrings.path(words[-1])).unlink(missing_ok=True)
-            assert keyrings.ctl(*words[:-2], keyrings.path(0), keyrings.path(words[-1]))[0] == 0
+            keys = keyrings.path(team + ".keys")
+            pathlib.Path(keys).unlink(missing_ok=True)
+            assert keyrings.ctl("keys", "tenant", team, keyrings.path(0), keys)[0] == 0
         with c.gateway(*options_of("shop")) as shop, c.gateway(*options_of("blog")) as blog:
             assert all(wait_until(lambda g=g: frameworks.stores(g)) for g in (shop, blog))
             yield f, c, shop, blog
