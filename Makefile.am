@@ -37,12 +37,12 @@ LIBS_store = $(ZSTD_LIBS)
 LIBS_disk = $(ZSTD_LIBS)
 LIBS_admin = $(JANSSON_LIBS)
 LIBS_daemon = $(MICROHTTPD_LIBS) $(SASL_LIBS) $(RESOLV_LIBS) $(SECCOMP_LIBS)
-LIBS_ctl = $(SMARTCOLS_LIBS) $(EDIT_LIBS)
+LIBS_ctl = $(SMARTCOLS_LIBS) $(EDIT_LIBS) $(PCAP_LIBS)
 
 CFLAGS_admin = $(JANSSON_CFLAGS)
 CFLAGS_net = $(URING_CFLAGS)
 CFLAGS_daemon = $(MICROHTTPD_CFLAGS) $(SASL_CFLAGS) $(SECCOMP_CFLAGS)
-CFLAGS_ctl = $(SMARTCOLS_CFLAGS) $(EDIT_CFLAGS)
+CFLAGS_ctl = $(SMARTCOLS_CFLAGS) $(EDIT_CFLAGS) $(PCAP_CFLAGS)
 
 # --- the programs -----------------------------------------------------------
 

@@ -120,7 +120,7 @@ AC_SUBST([HARDEN_LDFLAGS])
 
 # --- what it stands on ------------------------------------------------------
 
-have_probes=no have_sasl=no have_seccomp=no have_uring=no have_zstd=no
+have_pcap=no have_probes=no have_sasl=no have_seccomp=no have_uring=no have_zstd=no
 
 AC_SEARCH_LIBS([pthread_create], [pthread], [],
     [AC_MSG_ERROR([no POSIX threads])])
@@ -174,6 +174,16 @@ PKG_CHECK_MODULES([SMARTCOLS], [smartcols >= 2.34], [],
     [AC_MSG_ERROR([libsmartcols is missing (Debian: apt-get install libsmartcols-dev)])])
 PKG_CHECK_MODULES([EDIT], [libedit >= 3.1], [],
     [AC_MSG_ERROR([libedit is missing (Debian: apt-get install libedit-dev)])])
+
+# magpiectl shadow: reads captures.
+AC_ARG_WITH([pcap],
+    [AS_HELP_STRING([--without-pcap], [no "magpiectl shadow", which needs libpcap])],
+    [], [with_pcap=auto])
+AS_IF([test "$with_pcap" != no],
+    [PKG_CHECK_MODULES([PCAP], [libpcap >= 1.10],
+        [AC_DEFINE([MAGPIE_PCAP], [1], [There is libpcap.]) have_pcap=yes],
+        [AS_IF([test "$with_pcap" = yes],
+            [AC_MSG_ERROR([libpcap is missing (Debian: apt-get install libpcap-dev)])])])])
 
 # Users that Cyrus SASL knows, for -S.
 AC_ARG_WITH([sasl],
@@ -265,6 +275,8 @@ MAGPIE_LEFT_OUT([test "$have_zstd" != yes], [compression of items],
     [libzstd-dev], [$with_zstd], [--without-zstd])
 MAGPIE_LEFT_OUT([test "$have_uring" != yes], [batched system calls (io_uring)],
     [liburing-dev], [$with_uring], [--without-uring])
+MAGPIE_LEFT_OUT([test "$have_pcap" != yes], [magpiectl shadow],
+    [libpcap-dev], [$with_pcap], [--without-pcap])
 MAGPIE_LEFT_OUT([test "$have_probes" != yes], [USDT probes],
     [systemtap-sdt-dev], [$enable_probes], [--disable-probes])
 MAGPIE_LEFT_OUT([test $SCDOC = no], [man pages], [scdoc])

@@ -31,6 +31,7 @@ BuildRequires:  pkgconfig(jansson) >= 2.12
 BuildRequires:  pkgconfig(libcrypto) >= 3.0
 BuildRequires:  pkgconfig(libedit) >= 3.1
 BuildRequires:  pkgconfig(libmicrohttpd) >= 0.9.70
+BuildRequires:  pkgconfig(libpcap) >= 1.10
 BuildRequires:  pkgconfig(libsasl2) >= 2.1.27
 BuildRequires:  pkgconfig(libseccomp) >= 2.5
 BuildRequires:  pkgconfig(libssl) >= 3.0
@@ -70,8 +71,8 @@ magpie-bench puts load on memcached-compatible servers and compares them.
 %setup -q
 
 %build
-%configure --docdir=%{manualdir} --with-sasl --with-seccomp --with-uring --with-zstd \
-    --with-systemdsystemunitdir=%{unitdir} --with-systemd-version=%{oldest_systemd} \
+%configure --docdir=%{manualdir} --with-pcap --with-sasl --with-seccomp --with-uring \
+    --with-zstd --with-systemdsystemunitdir=%{unitdir} --with-systemd-version=%{oldest_systemd} \
     %{!?with_man:ac_cv_path_SCDOC=no}
 %make_build
 

@@ -56,6 +56,7 @@ import pools_reserve  # noqa: E402
 import scale  # noqa: E402
 import scale_large  # noqa: E402
 import server  # noqa: E402
+import shadow  # noqa: E402
 import speed  # noqa: E402
 import start  # noqa: E402
 import three  # noqa: E402
@@ -127,6 +128,7 @@ COMPARISONS = {
     "conditional": Comparison(conditional.tables, ["conditional"], alone, rounds=1, seconds=0),
     "pools": Comparison(pools_near.tables, ["pools"], rounds=5, seconds=2),
     "start": Comparison(start.tables, [], alone, rounds=5, seconds=0),
+    "shadow": Comparison(shadow.tables, [], alone, rounds=3, seconds=5),
     "scale": Comparison(scale.tables, [], rounds=1, seconds=0),
     "large": Comparison(scale_large.tables, [], alone, rounds=1, seconds=0),
     "persist": Comparison(persist.tables, ["persist", "persist disk", "persist restart"],

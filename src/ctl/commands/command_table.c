@@ -71,6 +71,8 @@ const struct subcommand command_table_rows[] = {
     { "warm-from", "Items", 1, 1, SUBCOMMAND_RATE | SUBCOMMAND_PREFIX | SUBCOMMAND_DRY_RUN,
       USE_ANY_NODE, WORDS_NODE, " ADDR [OPTION]...", "copy missing items from another server",
       cmd_warm_from_run },
+    { "shadow", "Items", 1, 1, 0, USE_NAMED_NODE, WORDS_FILE, " FILE",
+      "replay tcpdump's capture on a trial cluster; \"-\" reads standard input", cmd_shadow_run },
     { "takeover", "Items", 1, 1,
       SUBCOMMAND_MOVE | SUBCOMMAND_RESUME | SUBCOMMAND_RATE | SUBCOMMAND_PREFIX, USE_NAMED_NODE,
       WORDS_ANY, " ADDR --move COMMAND [OPTION]...",

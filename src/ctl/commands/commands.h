@@ -138,6 +138,10 @@ err_t cmd_prefixes_run(struct subcommand_call *c, enum subcommand_exit *ret, str
  * Idempotent. Connects by itself. */
 err_t cmd_restore_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 
+/* -- cmd_shadow.c ------------------------------------------------------------------------------ */
+
+err_t cmd_shadow_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+
 /* -- cmd_shell.c ------------------------------------------------------------------------------- */
 
 err_t cmd_shell_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
