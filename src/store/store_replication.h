@@ -119,6 +119,9 @@ enum store_merged store_merge_lock(struct store_ctx *c, struct store_record *rec
 /* Merges a record from outside the cluster, of any age, into the locked key. It is STORE_PURGED if
  * a newer one was removed. needs_proof: also if the store cannot rule that out. */
 enum store_merged store_import(struct store_txn *t, struct store_record *record, bool needs_proof);
+/* Notes that some keys have had no owner, so that no node may know of their earlier removals. The
+ * note travels with those of store_read_removals(), and matters only to store_import(). */
+void store_note_lost_removals(struct store *s, usec_t now);
 
 /* Removes the key's item or tombstone from this node if its version is at most newest. Leaves
  * no tombstone. Returns true if it removed one. */

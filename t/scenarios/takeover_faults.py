@@ -5,6 +5,7 @@ Arguments name the scenarios to run.
 """
 
 import os
+import shutil
 import sys
 import time
 
@@ -16,7 +17,7 @@ import tenant_gateways  # noqa: E402
 from cluster import option  # noqa: E402
 from machines import Machines, read, records, run, store, write  # noqa: E402
 from server import Server  # noqa: E402
-from takeovers import DONE, begun, sends, takeover, words  # noqa: E402
+from takeovers import DONE, FAILED, begun, sends, takeover, words  # noqa: E402
 from warming import MEMCACHED  # noqa: E402
 
 VALUES, DELETED = records(b"key", 600, b"x" * 100), records(b"key", 300, None)
@@ -25,6 +26,15 @@ VALUES, DELETED = records(b"key", 600, b"x" * 100), records(b"key", 300, None)
 def version_now(node):
     with node.conn() as conn:
         return int(conn.ask(b"ms mark 1 c\r\nx\r\n").split(b" c")[1])
+
+
+def version_after(c):
+    """Returns a version that the clocks of all nodes have passed."""
+    version = version_now(c.node(0))
+    for node in c.running():
+        with node.conn() as conn:
+            c.until(lambda: int(conn.stats(b"node")["version_clock"]) > version, "its clock passes")
+    return version
 
 
 def offered(node, keys, version, more=b""):
@@ -81,6 +91,42 @@ def lost_notes_refuse_copies():
     tap.between(with_a_crash(1, False), 0, 700, "the node that has lost its notes takes no copy")
 
 
+def loss_of_notes_reaches_other_nodes():
+    with Machines(3, replicas=2, write_level="all", tombstone_life="1h") as c:
+        c.synced()
+        version = version_now(c.node(0))
+        store(c.node(0), DELETED)
+        for index in 1, 2:
+            c.kill(index)
+        for index in 1, 2:
+            c.restart(index)
+            c.synced()
+        tap.is_(offered(c.node(0), DELETED, version), [], "no key is back after two crashes")
+        c.add()
+        c.synced()
+        tap.is_(offered(c.node(0), DELETED, version), [], "nor at a new node")
+        later = list(records(b"later"))
+        tap.is_(offered(c.node(0), later, version_after(c)), later, "a later takeover works")
+
+
+def missed_touch_spares_an_absent_copy():
+    with Machines(3, replicas=2, disks=True, fsync="always", write_level="all") as c:
+        c.synced()
+        sessions = store(c.node(0), records(b"session"))
+        for index in 1, 2:
+            c.kill(index)
+        shutil.rmtree(os.path.join(c.folder, "data-1"))
+        c.agree()
+        c.restart(1)
+        c.agree()
+        with c.conn() as conn:
+            c.until(lambda: {b"TOUCHED\r\n", b"NOT_FOUND\r\n"} == {
+                conn.ask(b"touch %s 1000\r\n" % key) for key in sessions}, "some touches miss")
+        c.restart(2)
+        c.synced()
+        c.expect(sessions, "all sessions are back")
+
+
 def flush_during_the_copy():
     with Machines(3, tombstone_life="1h") as c, Server(program=MEMCACHED) as old:
         c.synced()
@@ -90,6 +136,15 @@ def flush_during_the_copy():
         said = process.communicate()[0]
         tap.ok(process.returncode != DONE and "flushed" in said, "the run stops", said)
         tap.is_(set(read(c.node(0), records(b"key", 3000)).values()), {None}, "no key is back")
+
+
+def small_cluster_fails_the_run():
+    with Machines(1, memory_limit="8m", compression="no") as c, Server(program=MEMCACHED) as old:
+        c.synced()
+        write(old, records(b"key", 300, b"x" * 100000))
+        status, counts, said = takeover(c.node(0), old, "--move", "true")
+        tap.ok(status == FAILED and counts["failed"] > 150 and "memory" in said,
+               "evicted copies count as failed", (status, counts, said))
 
 
 def clock_of_one_node_is_ahead():
@@ -105,6 +160,9 @@ def clock_of_one_node_is_ahead():
 def tenant_takes_over_beside_others():
     with tenant_gateways.cluster(3) as (_, c):
         keys = option("cluster_keys", tenant_gateways.derive("shop"))
+        with Server(program=MEMCACHED) as old:
+            result = takeover(c.node(0), old, "--move", "true")
+            tap.ok("team's gateway" in result[2], "a node is refused as the target", result)
         for prefix, setting, options in ((b"", ["--key-prefix=shop:a:"], ()),
                                          (b"shop:b:", [], ("--prefix", "shop:b:"))):
             with c.gateway(keys, *setting) as gateway, Server(program=MEMCACHED) as old:
@@ -118,5 +176,7 @@ def tenant_takes_over_beside_others():
 
 
 run([deletes_outlast_their_tombstones, notes_outlast_a_crash, lost_notes_refuse_copies,
-     flush_during_the_copy, clock_of_one_node_is_ahead, tenant_takes_over_beside_others],
+     loss_of_notes_reaches_other_nodes, missed_touch_spares_an_absent_copy,
+     small_cluster_fails_the_run, flush_during_the_copy,
+     clock_of_one_node_is_ahead, tenant_takes_over_beside_others],
     sys.argv[1:])

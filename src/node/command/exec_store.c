@@ -492,10 +492,9 @@ put_merge(struct exec_ctx *x, const struct command *c, const struct put *p, stru
         return;
     }
     bool needs_proof = !meta_is_restore(c);
-    bool has_lost_notes = w->view && (w->view->orphans || record.version < w->orphaned_at);
 
     store_lock_fields(w->ctx, c->key, c->hash, &t);
-    r->has_item = !(needs_proof && has_lost_notes) &&
+    r->has_item = !(needs_proof && w->view && w->view->orphans) &&
                   store_import(&t, &record, needs_proof) == STORE_MERGED;
     if (r->has_item) {
         replicate_unlock(x, &t);

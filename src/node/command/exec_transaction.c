@@ -490,8 +490,10 @@ transaction_run(struct exec_ctx *x, const struct command *c, struct slice text, 
     code = code == RPL_HIT ? draft_finish(&d, &t, r) : code;
     if (c->op == OP_INSPECT || code != RPL_HIT) {
         store_unlock(&t);
+    } else if (d.change == DRAFT_TOUCHED || !t.changed) {
+        replicate_unlock_touched(x, &t, false);
     } else {
-        (d.change == DRAFT_TOUCHED ? replicate_unlock_touched : replicate_unlock)(x, &t);
+        replicate_unlock(x, &t);
     }
     if (d.has_missed) {
         miss_causes_count(w, c);

@@ -135,7 +135,6 @@ struct worker {
     struct freelist       deferred_spare[DEFERRED_CLASSES];
     uint64_t              slept_view; /* view number at a stall. The node may have been declared
                                          dead, so it waits for a newer view */
-    uint64_t              orphaned_at; /* version; older removals may be lost with their nodes */
     usec_t                slept_until; /* ... or until then */
     usec_t                paused;     /* the last pause that it has seen: heartbeat.h */
     struct held_reply    *held_unagreed; /* replies that wait for a lease or an epoch */

@@ -46,14 +46,18 @@ replicate_unlock(struct exec_ctx *x, struct store_txn *t)
     }
 }
 
-/* The same for a command that changes only the expiry time, or marks. */
+/* The same for a command that changes only the expiry time, or marks. Unless it ends the key, its
+ * miss spares a session that only an absent node has. A store that has been full may have evicted
+ * the key while a replica keeps it, so there each miss counts. */
 static inline void
-replicate_unlock_touched(struct exec_ctx *x, struct store_txn *t)
+replicate_unlock_touched(struct exec_ctx *x, struct store_txn *t, bool ends_key)
 {
     if (__builtin_expect(x->worker->replicates, 0) && t->changed) {
         replicate_touch(x, t);
-    } else {
+    } else if (t->old || ends_key || store_has_been_full(store_of(t->ctx))) {
         replicate_unlock(x, t);
+    } else {
+        store_unlock(t);
     }
 }
 

@@ -49,8 +49,8 @@ worker_adopt(struct worker *w)
     if (w->index == 0 && v->is_reshaping && !(w->view && w->view->is_reshaping)) {
         w->node->copied_before_move = node_copied_bytes(w->node);
     }
-    if (w->view && w->view->orphans && view_is_serving(v)) {
-        w->orphaned_at = store_version_at(w->node->store, w->now);
+    if (view_is_serving(v) && (v->orphans || (w->view && w->view->orphans))) {
+        store_note_lost_removals(w->node->store, w->now);
     }
     w->view = v;
     w->replicates = w->admits = true;

@@ -224,7 +224,8 @@ store_import(struct store_txn *t, struct store_record *record, bool needs_proof)
 {
     record->as_of = record->version + 1; /* evictions of its own batch cast no doubt */
     enum tombstone_gc_verdict verdict = tombstone_gc_judge(t->ctx->store, t->hash, record);
-    bool is_refused = verdict == RECORD_OUTDATED || (needs_proof && verdict == RECORD_IN_DOUBT);
+    bool has_doubt = verdict == RECORD_IN_DOUBT || record->version < t->ctx->store->removals.lost;
+    bool is_refused = verdict == RECORD_OUTDATED || (needs_proof && has_doubt);
 
     store_observe_version(t->ctx, record->version);
     enum store_merged ret = is_refused ? STORE_PURGED : txn_merge(t, record);

@@ -427,7 +427,7 @@ removals_clear(struct removals *r)
     for (unsigned part = 0; part < STORE_PARTS; part++) {
         r->newest[part] = r->floor[part] = 0;
     }
-    r->forgotten = r->newest_word = 0;
+    r->forgotten = r->lost = r->newest_word = 0;
 }
 
 void
@@ -441,7 +441,11 @@ removals_add(struct removals *r, const struct removal_note *note, uint64_t now)
         store_raise(&r->floor[removals_part(note->hash)], note->version);
         break;
     case REMOVAL_NOTE_KEY:
-        key_add(r, note, now);
+        if (note->hash == REMOVALS_LOST_HASH) {
+            store_raise(&r->lost, note->version);
+        } else {
+            key_add(r, note, now);
+        }
         break;
     case REMOVAL_NOTE_WORD:
     case REMOVAL_NOTE_OLD_WORD:
@@ -556,6 +560,11 @@ removals_read(struct removals *r, uint64_t *cursor, struct store_removals *ret)
     if (*cursor < r->count) {
         bucket_read(r, &r->buckets[(*cursor)++], ret);
         return true;
+    }
+    if (*cursor == r->count && load(&r->lost) != 0) {
+        ret->note[ret->count++] = (struct removal_note){ .kind = REMOVAL_NOTE_KEY,
+                                                         .hash = REMOVALS_LOST_HASH,
+                                                         .version = load(&r->lost) };
     }
     /* The floors come last, since reading a bucket can raise them. */
     for (; *cursor - r->count < STORE_PARTS && ret->count < FLOORS_AT_ONCE; ++*cursor) {

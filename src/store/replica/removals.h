@@ -32,6 +32,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* A note on a key with this hash sets `lost`. Older releases take it for that of any key. */
+#define REMOVALS_LOST_HASH UINT64_C(0x4c4f53544e4f5445)
+
 struct removals_bucket;
 
 struct removals {
@@ -42,6 +45,7 @@ struct removals {
     const struct pools *_Atomic pools; /* tells the levels; may be NULL */
     _Atomic uint64_t horizon;
     _Atomic uint64_t forgotten;           /* the floor of versions below the horizon */
+    _Atomic uint64_t lost;                /* removals up to this version may be unknown */
     _Atomic uint64_t newest_word;         /* highest version of words from notes */
     _Atomic uint64_t newest[STORE_PARTS]; /* highest version of the other removals */
     _Atomic uint64_t floor[STORE_PARTS];  /* from notes */

@@ -261,6 +261,16 @@ store_learn_removal(struct store_ctx *c, const struct removal_note *note)
 }
 
 void
+store_note_lost_removals(struct store *s, usec_t now)
+{
+    struct removal_note note = { .kind = REMOVAL_NOTE_KEY,
+                                 .hash = REMOVALS_LOST_HASH,
+                                 .version = store_version_at(s, now) };
+
+    removals_add(&s->removals, &note, note.version);
+}
+
+void
 store_none_away_at(struct store *s, uint64_t version)
 {
     usec_t transit = transit_time(s);
