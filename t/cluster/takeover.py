@@ -7,6 +7,7 @@ The command of --move stands in for the clients.  t/integration/takeover_load.py
 import os
 import subprocess
 import sys
+import tempfile
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -36,7 +37,7 @@ def changes_win_over_the_copy(gateway, old):
     with old.conn() as conn:
         conn.set(b"ttl", b"x", 77, 1000)
     move = sends(gateway, b"".join(request % key for key, request in removed.items())
-                 + b"set new 0 0 1\r\n2\r\n")
+                 + b"set new 0 0 1\r\n2\r\ntouch same-1 900\r\nmg same-2 T900\r\n")
     status, counts, said = takeover(gateway, old, "--move", move)
     tap.is_((status, counts.get("copied"), counts.get("changed")), (DONE, 501, len(removed) + 1),
             "the counts", said)
@@ -83,10 +84,22 @@ def slips_are_refused_before_the_move(gateway, old):
     with Server() as alone, Server("-X", program=MEMCACHED) as silent:
         is_refused(takeover(alone, old, *NEVER), "with -s", "a standalone target")
         is_refused(takeover(gateway, silent, *NEVER), "-X", "a source that lists no keys")
+    with Server(program=MEMCACHED) as flushed:
+        flushed.once(b"flush_all 600\r\n")
+        is_refused(takeover(gateway, flushed, *NEVER), "delayed flush", "a flush that is not due")
+    write(old, {b"magpie:takeover": b"x"})
+    is_refused(takeover(gateway, old, *NEVER), "filled from", "a source with a cluster's keys")
+    write(old, {b"magpie:takeover": None})
     write(gateway, {b"trial": b"1"})
     is_refused(takeover(gateway, old, *NEVER), "after a trial", "a target with keys")
     gateway.ctl("set", "magpie:takeover", "")
-    tap.is_(takeover(gateway, old, "--move", "true")[0], DONE, "the operator overrides that")
+    with tempfile.NamedTemporaryFile() as password:
+        password.write(b"secret")
+        password.flush()
+        result = takeover(gateway, old, "--move", "true", "--user", "a", "--password-file",
+                          password.name)
+    tap.is_(result[0], DONE, "the operator overrides that", result)
+    tap.is_(old.once(b"stats\r\n").count(b"STAT cmd_set 401\r\n"), 1, "it has got no login")
 
 
 def recent_keys_come_first(gateway, _):
@@ -95,6 +108,8 @@ def recent_keys_come_first(gateway, _):
 
     def answer(line):
         if line.startswith(b"mg "):
+            if b"magpie:takeover" in line:
+                return b"EN\r\n"
             asked.append(line.split()[1])
             return b"VA 1 f0 t-1\r\nx\r\n"
         if line.startswith(b"lru_crawler metadump"):

@@ -22,7 +22,7 @@ from cluster import CTL, Cluster  # noqa: E402
 from machines import Load, records, write  # noqa: E402
 from network import Network  # noqa: E402
 from server import DEADLINE, Server, program_exists, wait_until  # noqa: E402
-from takeovers import DONE, FAILED, begun  # noqa: E402
+from takeovers import DONE, FAILED, begun, takeover  # noqa: E402
 from warming import MEMCACHED  # noqa: E402
 
 try:
@@ -32,6 +32,7 @@ except ImportError:
     tap.skip_all("python3-pylibmc or python3-pymemcache is not installed")
 
 RULES = os.path.join(pages.TOP, "contrib", "takeover.nft")
+OTHER_USER = 65534
 CHANGING, UNCHANGED, PADDING = 1500, 3000, b" " * 200
 
 
@@ -159,15 +160,38 @@ def there_and_back_and_there(net):
                     % (a.name, a.hits, a.errors))
 
 
+def is_cut_off(conn):
+    try:
+        conn.ask(b"version\r\n")
+    except ConnectionError:
+        return True
+    return False
+
+
 def example_runs_as_printed(net):
     example, = (text for text in pages.blocks("doc/migrating.md", "console") if "--move" in text)
     with Cluster(1, hosts=["10.77.0.100"]) as c, \
-            c.gateway("-p", 11311) as gateway, \
-            Server("-p", 11211, program=MEMCACHED) as old:
+            c.gateway("-l", "0.0.0.0", "-p", 11311) as gateway, \
+            Server("-l", "0.0.0.0", "-p", 11211, program=MEMCACHED) as old:
         c.rest()
         assert wait_until(lambda: gateway.ctl("sync-status")[0] == DONE)
         write(old, records(b"key", 1000))
-        pages.check(os.path.dirname(RULES), example)
+        with c.gateway() as local:
+            tap.ok("loopback" in takeover(local, old, "--move", "false")[2],
+                   "a gateway that clients cannot reach is refused")
+        os.seteuid(OTHER_USER)  # for the sockets of a local client
+        try:
+            with old.conn() as idle:
+                os.seteuid(0)
+                pages.check(os.path.dirname(RULES), example)
+                tap.ok(is_cut_off(idle), "an idle local client is cut off")
+            os.seteuid(OTHER_USER)
+            with old.conn() as moved:
+                tap.is_(moved.stats()["pid"], str(gateway.pid), "its next connection has moved")
+        finally:
+            os.seteuid(0)
+        again = gateway.ctl("takeover", "10.77.0.100:11211", "--move", "false")
+        tap.ok("begun before" in again[1], "another address names the same server", again)
     net.shell("nft delete table inet takeover")
 
 

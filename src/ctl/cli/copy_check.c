@@ -177,14 +177,16 @@ missing_judge(struct copy_check *k, const struct text_client *to, const struct m
     bool is_evicted = stored > t->copied / STORED_SHARE;
     bool is_flushed = refused > (t->copied + t->present) / REFUSED_SHARE;
 
-    if (!k->is_takeover) { /* there, the clients delete any number of keys */
-        t->copied -= stored;
-        t->present -= refused;
-        t->evicted += stored + (is_flushed ? 0 : refused);
-        t->refused += is_flushed ? refused : 0;
-        *(is_evicted ? &t->failed : &t->gone) += stored;
-        *(is_flushed ? &t->failed : &t->gone) += refused;
+    if (k->is_takeover) { /* the clients may have deleted any number of keys */
+        t->evicted = stored;
+        return;
     }
+    t->copied -= stored;
+    t->present -= refused;
+    t->evicted += stored + (is_flushed ? 0 : refused);
+    t->refused += is_flushed ? refused : 0;
+    *(is_evicted ? &t->failed : &t->gone) += stored;
+    *(is_flushed ? &t->failed : &t->gone) += refused;
     if (is_evicted) {
         (void)err_set(&k->complaint, ERR_NOMEM,
                       "%s has stored %llu items that it no longer has; unless clients have deleted "

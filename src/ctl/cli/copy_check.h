@@ -36,6 +36,7 @@ MUST_CHECK err_t copy_check_settle(struct copy_check *k, struct text_client *to,
 /*
  * Looks up all settled keys that have not expired. Missing ones no longer count as copied or
  * present. A few count as gone, because clients delete keys meanwhile; many count as failed.
+ * A takeover only gets the missing ones that were stored, in tally->evicted.
  * After an error, *tally is unchanged and the call may be repeated.
  */
 MUST_CHECK err_t copy_check_run(struct copy_check *k, struct text_client *to,

@@ -4,6 +4,7 @@
  * It records each installed file in .NAME.installed, so that a later run recognizes edits.
  * Tested in t/system/ctl_install.py.
  */
+#include "base/hash.h"
 #include "base/lines.h"
 #include "crypto/keyring.h"
 #include "ctl/cli/profile.h"
@@ -74,6 +75,15 @@ record_name(struct install *in, const char *name)
     return file_set_text(&in->files, "%s/.%s.installed", in->etc, name);
 }
 
+/* A secret is recorded by its hash, so that it has no second copy. */
+static const char *
+record_of(struct file_set *s, const char *text, enum file_set_access access)
+{
+    unsigned long long hash = hash_bytes(text, strlen(text));
+
+    return access == FILE_SET_PUBLIC ? text : file_set_text(s, "%016llx\n", hash);
+}
+
 /* Installs a file. An edited file stays; that is an error if the source has changed too. */
 static void
 text_install(struct install *in, const char *name, const char *text, enum file_set_access access)
@@ -82,8 +92,8 @@ text_install(struct install *in, const char *name, const char *text, enum file_s
     const char *target = file_set_text(s, "%s/%s", in->etc, name);
     const char *present = file_set_get(s, target);
     const char *record = file_set_get(s, record_name(in, name));
-    bool is_edited = present && (!record || strcmp(present, record) != 0);
-    bool source_has_changed = !record || strcmp(record, text) != 0;
+    bool is_edited = present && (!record || strcmp(record_of(s, present, access), record) != 0);
+    bool source_has_changed = !record || strcmp(record_of(s, text, access), record) != 0;
 
     if (!is_edited) {
         file_set_put(s, target, text, access);
@@ -92,7 +102,7 @@ text_install(struct install *in, const char *name, const char *text, enum file_s
                       "%s/%s has edits; copy them into the folder's file, and move this one away",
                       s->root, target);
     }
-    file_set_put(s, record_name(in, name), text, FILE_SET_RECORD);
+    file_set_put(s, record_name(in, name), record_of(s, text, access), FILE_SET_RECORD);
 }
 
 static void

@@ -7,7 +7,6 @@
  */
 #include "ctl/cli/copy_target.h"
 #include "ctl/cli/interrupt.h"
-#include "ctl/cli/stat_query.h"
 #include "ctl/commands/backup_stream.h"
 #include "ctl/commands/commands.h"
 #include "disk/backup_file.h"
@@ -37,18 +36,26 @@ struct restoring {
 
 /* -- the target -------------------------------------------------------------------------------- */
 
+/* A count of items would include flushed ones. False also if the server does not list its keys. */
+static bool
+target_has_keys(struct text_client *l)
+{
+    struct keylist list = { .takes_long = true };
+    struct keylist_key key;
+    struct err_detail ignored;
+    bool some = false;
+
+    return !keylist_ask(&list, l, &ignored) && !keylist_receive(&list, l, &key, &some, &ignored) &&
+           some;
+}
+
 static err_t
 target_open(struct restoring *r, const char *spare, struct err_detail *d)
 {
-    err_t e = r->is_dry ? ERR_OK : copy_target_connect(&r->target, d);
-    struct buf rows = { 0 };
+    err_t e = r->is_dry ? ERR_OK : copy_target_greet(r->target.link, d);
 
-    if (!e && !r->is_dry && !stat_query_ask(r->target.link, "stats", &rows, d)) {
-        /* After a flush, a server counts items that it no longer serves. */
-        r->had_items = stat_query_number(stat_query_of(&rows), "curr_items") > 0 &&
-                       stat_query_number(stat_query_of(&rows), "cmd_flush") == 0;
-    }
-    buf_free(&rows);
+    r->had_items = !e && !r->is_dry && target_has_keys(r->target.link);
+    e = e || r->is_dry ? e : copy_target_connect(&r->target, d);
     e = e || r->is_dry ? e : copy_check_open(&r->target.check, spare, d);
     r->has_begun = !e;
     return e;
@@ -308,7 +315,7 @@ cmd_restore_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
     if (is_file && (r.had_items || r.tally.present > 0)) {
         fprintf(stderr,
                 "magpiectl: %s has kept the items that it had; they are outdated if the source has "
-                "changed or deleted them; to rule that out, run \"magpiectl flush\" and restore "
+                "changed or deleted them; to rule that out, flush it and restore "
                 "again\n",
                 c->link.address);
     } else if (!is_file && !r.is_dry && r.tally.copied > 0 && !(c->given & SUBCOMMAND_JSON)) {

@@ -23,6 +23,7 @@
 #define IN_FLIGHT     (NSEC_PER_SEC / 5) /* the old server may still run what it has received */
 #define QUIET_MIN     (NSEC_PER_SEC / 2) /* without a command, before the copy begins */
 #define WATCH_EVERY   NSEC_PER_SEC
+#define MISSING_SHARE 100   /* one copy in so many may be missing at the end */
 #define ITEMS_PER_SEC 20000 /* a cautious estimate */
 
 /* The old server's statistics. */
@@ -83,8 +84,8 @@ old_watch(struct takeover *t, uint64_t reads_max, struct err_detail *d)
                         : err_set(d, ERR_DENIED,
                                   "%s has got commands after the move, so clients use two caches "
                                   "and can read outdated values; cut those clients off, and then "
-                                  "flush the cluster",
-                                  t->run.from.address);
+                                  "run: magpiectl -s %.50s flush",
+                                  t->run.from.address, t->call->link.address);
 }
 
 /* -- the move ---------------------------------------------------------------------------------- */
@@ -106,11 +107,11 @@ duration_check(const struct takeover *t, struct err_detail *d)
 
     return need <= t->nodes.tombstone_life
                ? ERR_OK
-               : err_set(d, ERR_DENIED,
-                         "the takeover may need %" PRIu64
-                         " s, but deletes are remembered for %" PRIu64
-                         " s; run: magpiectl config set --all tombstone_life=%" PRIu64 "h",
-                         need, t->nodes.tombstone_life, need / 1800 + 1);
+               : err_set(
+                     d, ERR_DENIED,
+                     "the takeover may need %" PRIu64 " s, but deletes are remembered for %" PRIu64
+                     " s; an operator runs: magpiectl config set --all tombstone_life=%" PRIu64 "h",
+                     need, t->nodes.tombstone_life, need / 1800 + 1);
 }
 
 /* A node with a late clock would give a client's write a lower version than the copies have. */
@@ -221,6 +222,23 @@ summary_print(const struct takeover *t, struct err_detail *d)
     return output_end(&s, d);
 }
 
+/* Copies that are missing at the end have failed if evictions explain that, and not deletes. */
+static void
+evictions_judge(struct takeover *t)
+{
+    struct copy_progress *n = &t->run.tally;
+    struct takeover_nodes now;
+
+    if (n->evicted > n->copied / MISSING_SHARE && !takeover_check_nodes(t->call, &now, NULL) &&
+        now.evictions >= t->nodes.evictions + n->evicted) {
+        n->copied -= n->evicted;
+        n->failed += n->evicted;
+        fputs("magpiectl: the cluster has evicted copies, the first ones too; give it more memory, "
+              "or shorten --used-within\n",
+              stderr);
+    }
+}
+
 static err_t
 items_copy(struct takeover *t, struct err_detail *d)
 {
@@ -240,7 +258,10 @@ items_copy(struct takeover *t, struct err_detail *d)
     t->run.version = t->mark.version;
     e = copy_run_copy(&t->run, d);
     e = e ? e : old_watch(t, UINT64_MAX, d);
-    e = e ? e : summary_print(t, d);
+    if (!e) {
+        evictions_judge(t);
+        e = summary_print(t, d);
+    }
     if (!e && t->run.tally.present > 0 && seconds_used(t) > t->nodes.tombstone_life) {
         return err_set(d, ERR_DENIED,
                        "the takeover has outlasted tombstone_life, so the cluster may have refused "
@@ -267,6 +288,23 @@ options_read(struct takeover *t, const struct subcommand_call *c, struct err_det
     return server_request_check(t->mark.key, "--prefix", d);
 }
 
+/* A memcached without logins would store the password, and count that as a write. */
+static void
+login_choose(struct subcommand_call *c)
+{
+    struct connector anonymous = c->outsider;
+    struct text_client link = { .way = &anonymous,
+                                .address = c->argv[0],
+                                .timeout = c->link.timeout };
+    struct err_detail ignored;
+
+    anonymous.hello.len = 0;
+    if (c->outsider.hello.len > 0 && !copy_target_greet(&link, &ignored)) {
+        c->outsider = anonymous;
+    }
+    text_client_close(&link);
+}
+
 err_t
 cmd_takeover_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
@@ -274,11 +312,18 @@ cmd_takeover_run(struct subcommand_call *c, enum subcommand_exit *ret, struct er
                           .call = c };
     err_t e = options_read(&t, c, d);
 
+    if (!e) {
+        login_choose(c);
+    }
     e = e ? e : copy_run_open(&t.run, c, d);
     e = e ? e : takeover_check_nodes(c, &t.nodes, d);
     e = e ? e : takeover_check_source(&t.run.from, &t.mark, d);
+    e = e ? e : takeover_check_gateway(c, &t.run.from, d);
     e = e ? e : takeover_check_target(c, &t.mark, d);
     e = e ? e : old_ask(&t, d);
+    if (!e && t.mark.stage == TAKEOVER_MOVED && c->move) {
+        fputs("magpiectl: the command of --move has run before, and does not run again\n", stderr);
+    }
     e = e || t.mark.stage == TAKEOVER_MOVED ? e : clients_move(&t, d);
     e = e ? e : items_copy(&t, d);
     copy_run_close(&t.run);

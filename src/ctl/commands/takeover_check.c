@@ -1,6 +1,8 @@
+#define _GNU_SOURCE /* memmem() */
 #include "ctl/commands/takeover_check.h"
 #include "ctl/cli/copy_target.h"
 #include "ctl/cli/member_poll.h"
+#include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/commands/commands.h"
 #include "net/sockaddr.h"
@@ -20,6 +22,7 @@ node_add(const struct member_reply *r, struct takeover_nodes *sum, struct err_de
     if (life == 0) {
         return err_set(d, ERR_DENIED, "the node %.60s must be upgraded to 0.5.0 first", r->name);
     }
+    sum->evictions += stat_query_number(stat_query_of(&r->first), "evictions");
     sum->clock = clock < sum->clock ? clock : sum->clock;
     sum->tombstone_life = life < sum->tombstone_life ? life : sum->tombstone_life;
     return ERR_OK;
@@ -29,11 +32,11 @@ err_t
 takeover_check_nodes(struct subcommand_call *c, struct takeover_nodes *ret, struct err_detail *d)
 {
     struct member_poll poll = { &c->link, &c->members, c->link.timeout,
-                                .skips = member_poll_is_idle, .commands = "stats node" };
+                                .skips = member_poll_is_idle, .commands = "stats,stats node" };
     struct buf cluster = { 0 };
     err_t e = cmd_cluster_rows(&c->link, &cluster, d);
 
-    *ret = (struct takeover_nodes){ UINT64_MAX, UINT64_MAX };
+    *ret = (struct takeover_nodes){ .clock = UINT64_MAX, .tombstone_life = UINT64_MAX };
     poll.cluster = stat_query_of(&cluster);
     if (!e && cluster.len == 0) {
         e = err_set(
@@ -51,27 +54,61 @@ takeover_check_nodes(struct subcommand_call *c, struct takeover_nodes *ret, stru
     return e;
 }
 
-/* All old servers may be 127.0.0.1:11211, so a local one is named after its machine. */
-static void
-source_name(const struct text_client *l, struct takeover_mark *m)
+static bool
+socket_address(int fd, bool of_peer, struct addr *ret)
 {
-    struct sockaddr_storage peer = { 0 };
-    socklen_t len = sizeof peer;
+    struct sockaddr_storage room = { 0 };
+    struct sockaddr *sa = (struct sockaddr *)&room;
+    socklen_t len = sizeof room;
+
+    return (of_peer ? getpeername(fd, sa, &len) : getsockname(fd, sa, &len)) == 0 &&
+           sockaddr_to_addr(sa, ret);
+}
+
+/* All old servers may be 127.0.0.1:11211, and each has further addresses. So a server on this
+ * machine is named after the machine, and after its own settings. */
+static void
+source_name(const struct text_client *l, struct slice settings, struct takeover_mark *m)
+{
+    struct slice listen = stat_rows_find(settings, "inter");
     char host[128] = "", text[ADDR_TEXT_MAX];
-    struct addr addr;
+    struct addr own, peer;
 
     (void)gethostname(host, sizeof host - 1);
-    if (getpeername(l->link.fd, (struct sockaddr *)&peer, &len) != 0 ||
-        !sockaddr_to_addr((struct sockaddr *)&peer, &addr)) {
-        snprintf(m->server, sizeof m->server, "%s:%.150s", host, l->address);
-    } else if (addr_is_loopback(&addr)) {
-        snprintf(m->server, sizeof m->server, "%s/%s", host, addr_print(&addr, text));
+    if (!socket_address(l->link.fd, true, &peer) || !socket_address(l->link.fd, false, &own)) {
+        snprintf(m->server, sizeof m->server, "%s/%.150s", host, l->address);
+    } else if (addr_is_loopback(&peer) || addr_has_same_ip(&own, &peer)) {
+        snprintf(m->server, sizeof m->server, "%s:%u/%.*s", host, peer.port,
+                 (int)(listen.len < 100 ? listen.len : 100), listen.len > 0 ? listen.ptr : "");
     } else {
-        snprintf(m->server, sizeof m->server, "%s", addr_print(&addr, text));
+        snprintf(m->server, sizeof m->server, "%s", addr_print(&peer, text));
     }
     for (char *blank; (blank = strpbrk(m->server, " \r\n")) != NULL;) {
         *blank = '_';
     }
+}
+
+/* The copies would outlive such a flush. memcached's clock starts a minute before its uptime. */
+static bool
+flush_is_pending(struct slice rows)
+{
+    return stat_query_number(rows, "oldest") > stat_query_number(rows, "uptime") + 60;
+}
+
+/* A restore gives each old server the keys of all, and those that it does not own grow outdated. */
+static err_t
+source_mark_refuse(struct text_client *l, const struct takeover_mark *m, struct err_detail *d)
+{
+    struct slice line;
+    err_t e = server_request_line(l, &line, d, "mg %s", m->key);
+
+    if (e || !slice_is(line, "HD")) {
+        return e;
+    }
+    return err_set(d, ERR_DENIED,
+                   "%s was filled from a cluster, and may have outdated keys of other servers; "
+                   "restart it empty, or delete its key %.60s if it is the only server",
+                   l->address, m->key);
 }
 
 err_t
@@ -81,18 +118,67 @@ takeover_check_source(struct text_client *l, struct takeover_mark *m, struct err
     err_t e = copy_target_greet(l, d);
 
     e = e ? e : stat_query_ask(l, "stats settings", &rows, d);
+    e = e ? e : stat_query_ask(l, "stats", &rows, d);
     e = e ? e : cmd_cluster_rows(l, &cluster, d);
+    struct slice all = stat_query_of(&rows);
+
     if (!e && cluster.len > 0) {
         e = err_set(d, ERR_DENIED, "%s is a Magpie node or gateway; name the old server",
                     l->address);
-    } else if (!e && (slice_is(stat_rows_find(stat_query_of(&rows), "dump_enabled"), "no") ||
-                      slice_is(stat_rows_find(stat_query_of(&rows), "lru_crawler"), "no"))) {
+    } else if (!e && (slice_is(stat_rows_find(all, "dump_enabled"), "no") ||
+                      slice_is(stat_rows_find(all, "lru_crawler"), "no"))) {
         e = err_set(d, ERR_DENIED, "%s does not list its keys: it has -X or no_lru_crawler",
                     l->address);
+    } else if (!e && flush_is_pending(all)) {
+        e = err_set(d, ERR_DENIED, "%s has a delayed flush_all; wait until it is due", l->address);
     }
-    source_name(l, m);
+    source_name(l, all, m);
     buf_free(&rows);
     buf_free(&cluster);
+    return e ? e : source_mark_refuse(l, m, d);
+}
+
+static bool
+listens_on_loopback(const struct buf *settings)
+{
+    struct slice listen = stat_rows_find(stat_query_of(settings), "inter");
+
+    return slice_is(listen, "127.0.0.1") || slice_is(listen, "localhost");
+}
+
+/* True for memcached's default, too. */
+static bool
+listens_everywhere(const struct buf *settings)
+{
+    return slice_is_listed(stat_rows_find(stat_query_of(settings), "inter"), "NULL * 0.0.0.0", ' ');
+}
+
+err_t
+takeover_check_gateway(struct subcommand_call *c, struct text_client *old, struct err_detail *d)
+{
+    struct buf rows = { 0 }, pools = { 0 }, theirs = { 0 };
+    err_t e = stat_query_ask(&c->link, "stats cluster", &rows, d);
+
+    e = e ? e : stat_query_try(&c->link, "stats settings", &rows, d);
+    e = e ? e : stat_query_try(&c->link, "stats pools", &pools, d);
+    e = e ? e : stat_query_ask(old, "stats settings", &theirs, d);
+    bool has_teams = pools.len > 0 && memmem(pools.ptr, pools.len, "users=", strlen("users="));
+
+    if (!e && has_teams && !c->prefix &&
+        !slice_is(stat_rows_find(stat_query_of(&rows), "gateway"), "yes")) {
+        e = err_set(d, ERR_DENIED,
+                    "%s is a node of a cluster with teams; name the team's gateway with -s, or "
+                    "the keys' prefix with --prefix",
+                    c->link.address);
+    } else if (!e && listens_on_loopback(&rows) && listens_everywhere(&theirs)) {
+        e = err_set(d, ERR_DENIED,
+                    "%s listens only on loopback, so clients on other machines would be refused; "
+                    "change its setting listen",
+                    c->link.address);
+    }
+    buf_free(&rows);
+    buf_free(&pools);
+    buf_free(&theirs);
     return e;
 }
 
@@ -126,17 +212,18 @@ takeover_check_target(struct subcommand_call *c, struct takeover_mark *m, struct
     if (!e && !resumes && m->stage >= TAKEOVER_BEGUN) {
         return err_set(d, ERR_DENIED,
                        "a takeover of %.100s has begun before; --resume continues it; after a way "
-                       "back, the cluster's values are outdated: flush it first",
-                       m->server);
+                       "back, first run: magpiectl -s %.60s flush",
+                       m->server, c->link.address);
     }
     if (!e && !c->move && m->stage != TAKEOVER_MOVED) {
         return err_set(d, ERR_INVALID, "takeover needs --move COMMAND, which moves the clients");
     }
     e = e || m->stage != TAKEOVER_NO_KEY ? e : target_has_keys(c, &has_keys, d);
-    return e || !has_keys ? e
-                          : err_set(d, ERR_DENIED,
-                                    "the cluster has keys that may be outdated, as after a trial; "
-                                    "flush it first; if moved clients already use it, then also "
-                                    "run: magpiectl set %.60s ''",
-                                    m->key);
+    return e || !has_keys
+               ? e
+               : err_set(d, ERR_DENIED,
+                         "the cluster has keys that may be outdated, as after a trial; "
+                         "run \"magpiectl -s %.40s flush\"; if moved clients already use "
+                         "it, then also \"magpiectl -s %.40s set %.40s ''\"",
+                         c->link.address, c->link.address, m->key);
 }
