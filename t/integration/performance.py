@@ -117,7 +117,7 @@ def readme_repeats_the_figures_of_the_tables():
             ("%.1f of memcached's CPU", "speed", "get, depth 32", (2,)),
             ("%.1f times the CPU", "deployed", "encrypted: light get", (2,)),
             ("%.1f times at full load", "deployed", "encrypted: get", (2,)),
-            ("%.1f times at light load", "deployed direct", "ketama, encrypted: light get", (2,)),
+            ("%.1f times that of sharded memcached", "deployed direct", "ketama, encrypted: light get", (2,)),
             ("a lone get %.1f", "speed", "lone get, 50", (2,))):
         words = claim % tuple(overview.figures(PAGE, *cells))
         tap.ok(words in readme, "the README says: " + words)

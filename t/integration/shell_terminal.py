@@ -27,7 +27,7 @@ def prompt():
         screen.keys("ver", "Tab", "Enter")
         screen.wait(r"^magpie> version\n\d", "Tab completes a verb")
         screen.keys("s", "Tab")
-        screen.wait(r"^set status stats ", "or says what there is")
+        screen.wait(r"^set shadow status stats ", "or says what there is")
         screen.keys("C-u")
         screen.line("get greeting")
         screen.wait(r"^hello there$", "a value")

@@ -129,9 +129,13 @@ def prompt_skips_taken_ports():
 if __name__ == "__main__":
     program_exists()
     make_checkout()
-    with private_address() as address:
-        if address is None:
-            tap.skip_all("no network namespace")
-        tap.run([free_ports_are_taken_and_printed, named_port_that_is_taken_is_an_error,
+    for test in (free_ports_are_taken_and_printed, named_port_that_is_taken_is_an_error,
                  server_that_wins_the_port_is_not_taken_for_a_node, data_directory_keeps_its_ports,
-                 prompt_skips_taken_ports])
+                 prompt_skips_taken_ports):
+        # A node waits for former peers if its port has just had connections.
+        with private_address() as address:
+            if address is None:
+                tap.skip_all("no network namespace")
+            if tap.is_wanted(test):
+                tap.guarded(test)
+    tap.done()

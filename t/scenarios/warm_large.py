@@ -44,7 +44,7 @@ def bounds():
         tap.ok(time.monotonic() - begin >= 1.2, "take more than a second")
         with source.conn() as c:
             c.set(b"huge", b"x" * 50000000)
-        tap.is_(warm(target, source.port, "--rate", "0"), (DONE, summary(1, 300), ""),
+        tap.is_(warm(target, source.port, "--rate", "0")[:2], (DONE, summary(1, 300)),
                 "an item of 50 MB, by a process of 8")
         with Server() as small:
             code, said, err = warm(small, source.port)

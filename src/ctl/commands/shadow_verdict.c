@@ -22,7 +22,7 @@ shadow_verdict_sample(struct subcommand_call *c, struct shadow_sample *ret, stru
     ret->nodes.cluster = stat_query_of(&ret->cluster);
     ret->nodes.skips = member_poll_is_idle;
     ret->nodes.commands = "stats,stats apps";
-    return e ? e : member_poll_run(&ret->nodes, d);
+    return e ? e : member_poll_run_for_keys(&ret->nodes, d);
 }
 
 void
