@@ -58,6 +58,7 @@ import scale_large  # noqa: E402
 import server  # noqa: E402
 import shadow  # noqa: E402
 import speed  # noqa: E402
+import stampede  # noqa: E402
 import start  # noqa: E402
 import three  # noqa: E402
 import zone  # noqa: E402
@@ -127,6 +128,7 @@ COMPARISONS = {
     "gateway": Comparison(gateway.tables, ["gateway"], alone, rounds=1, seconds=0),
     "conditional": Comparison(conditional.tables, ["conditional"], alone, rounds=1, seconds=0),
     "pools": Comparison(pools_near.tables, ["pools"], rounds=5, seconds=2),
+    "stampede": Comparison(stampede.tables, ["stampede"], beside_both, rounds=5, seconds=0),
     "start": Comparison(start.tables, [], alone, rounds=5, seconds=0),
     "shadow": Comparison(shadow.tables, [], alone, rounds=3, seconds=5),
     "scale": Comparison(scale.tables, [], rounds=1, seconds=0),

@@ -1,0 +1,28 @@
+# The cache store of Rails for stampede.py, configured by config/environments/production.rb in the
+# current folder.
+require 'logger'
+require 'active_support'
+require 'active_support/cache'
+require 'active_support/ordered_options'
+
+# Logs a query, and waits until the test unlocks the database.
+def query
+  File.open('database', 'a') do |database|
+    database.syswrite('q')
+    database.flock(File::LOCK_SH)
+  end
+  'page'
+end
+
+config = ActiveSupport::OrderedOptions.new
+eval(File.read('config/environments/production.rb'))
+cache = ActiveSupport::Cache.lookup_store(*config.cache_store) # as Rails sets Rails.cache
+cache.logger = Logger.new($stderr, level: :warn)
+Dalli.logger = cache.logger if defined?(Dalli)
+
+$stdout.sync = true
+$stdin.each_line do |line|
+  verb, key = line.split
+  cache.delete(key) if verb == 'delete'
+  puts verb == 'fetch' ? cache.fetch(key) { query } : 'done'
+end
