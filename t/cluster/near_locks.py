@@ -21,7 +21,7 @@ from server import program_exists  # noqa: E402
 GATEWAYS = 6
 POOLS = """near   prefix=near:   near=60s
 brief  prefix=brief:  near=60s refill=10ms
-refill prefix=refill: near=60s refill=300ms
+refill prefix=refill: near=60s refill=800ms
 """
 LOCKS = (b"_lock%b", b"%b:lock")  # dogpile.cache's is outside the key's pool, and cacheops' inside
 

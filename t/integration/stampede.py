@@ -28,7 +28,7 @@ from server import DEADLINE, program_exists, wait_until  # noqa: E402
 
 GATEWAYS, PROCESSES = 3, 6
 # Django puts its KEY_PREFIX and the key's version in front of a key.
-POOLS = "pages prefix=page: prefix=:1:page: refill=300ms\n"
+POOLS = "pages prefix=page: prefix=:1:page: refill=800ms\n"
 REDIS = "Redis"
 FRAMEWORKS = [
     Framework("Django", "fetch_django.py", "python3-django python3-pymemcache"),
