@@ -6,6 +6,7 @@
 #include "encoding/base64.h"
 #include "encoding/uri.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -211,16 +212,18 @@ admin_get(struct call *c)
 {
     struct buf answer = { 0 };
     struct key k;
-    char peek[8];
+    char peek[8], flags[40];
     size_t len = 0;
 
     c->response->varies = true;
     if (!admin_key_read(c, &k) || admin_query(c, "peek", peek, sizeof peek, &len) == QUERY_BAD) {
         return;
     }
+    /* The opaque tells the readers of a missing key apart: node/core/refill.h. */
+    snprintf(flags, sizeof flags, " v f t c MN O%" PRIx64 "\r\n", c->request->connection);
     struct slice part[] = { SLICE("mg "), k.word, k.coded ? SLICE(" b") : SLICE(""),
                             slice_is(slice_of(peek, len), "1") ? SLICE(" v f t c u MB\r\n")
-                                                               : SLICE(" v f t c MN\r\n") };
+                                                               : slice_of(flags, strlen(flags)) };
 
     if (admin_ask(c, part, 4, &answer)) {
         if (answer.len > 3 && memcmp(answer.ptr, "VA ", 3) == 0) {

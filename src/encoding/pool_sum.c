@@ -7,8 +7,8 @@
 #include <stdlib.h>
 
 static const char *const figure_names[POOL_FIGURES] = {
-    "items", "bytes",  "flash_bytes", "reserve_bytes", "max_bytes",
-    "hits",  "misses", "near_reads",  "evictions",     "refusals",
+    "items",  "bytes",      "flash_bytes", "reserve_bytes", "max_bytes",    "hits",
+    "misses", "near_reads", "evictions",   "refusals",      "refill_saved", "refill_in_vain",
 };
 
 /* Returns the row of a pool, which may be new; NULL if there is no room. */

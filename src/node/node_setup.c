@@ -6,7 +6,9 @@
 #include "node/core/fair_queue.h"
 #include "node/core/gateway_table.h"
 #include "node/core/hit_meter.h"
+#include "node/core/claim_wait.h"
 #include "node/core/near_table.h"
+#include "node/core/refill_table.h"
 #include "node/core/worker.h"
 #include "node/flash/flash_read.h"
 #include "node/peer/link_stats.h"
@@ -47,6 +49,7 @@ worker_free(struct worker *w)
     peers_free(w->peers);
     replica_wait_step(w); /* frees the replies that wait for a lease */
     wal_wait_fini(w);
+    claim_wait_poll(w);   /* frees the waits of closed clients */
     stats_member_poll(w); /* the daemon has ended all requests */
     freelist_fini(&w->upload_spare);
     freelist_fini(&w->frame_spare);
@@ -214,8 +217,9 @@ node_init_usage(struct node *n)
     n->apps = app_stats_new();
     n->findings = own_findings_new(n->settings);
     n->near = settings_is_gateway(n->settings) ? near_table_new() : NULL;
+    n->refills = refill_table_new();
     return n->apps && n->findings && n->stats_survey && n->prefix_traffic && n->slow_history &&
-           (n->near || !settings_is_gateway(n->settings));
+           n->refills && (n->near || !settings_is_gateway(n->settings));
 }
 
 struct node *
@@ -298,6 +302,7 @@ node_free(struct node *n)
     gateway_table_free(n->gateways);
     gateway_inbox_fini(&n->inbox);
     free(n->near);
+    free(n->refills);
     free(n->requests);
     free(n->missed_keys);
     key_heat_free(n->heat);

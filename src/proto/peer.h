@@ -74,6 +74,12 @@
  * A gateway's read may carry a ticket (peer_has_ticket).  The reply may then describe the item.
  * Releases up to 0.3.0 ignore a ticket.
  *
+ * A read in a frame with PEER_STREAM may get PEER_CLAIMED (node/forward/refill_read.h).
+ *
+ *   AWAIT     has that read's key, and its claim as word.  Asks for an empty AWAIT with the same id
+ *             when the claim ends, or after wait_usec.  If that is 0, the reader has got the miss
+ *             instead.  With DROP, the holder gives the claim back.  These two get no reply
+ *
  * Only from a gateway, or to one (gateway/gateway.h):
  *
  *   VIEW      the sender's members and ring (gateway/gateway_state.h); empty if they exceed a
@@ -169,7 +175,7 @@ enum {
     PEER_SKEW = 4,    /* of PONG: the clock of a member differs from the sender's */
     PEER_CUT_OFF = 2, /* of PONG: the sender cannot replicate, so its writes fail; likewise */
     PEER_BUSIER = 1,  /* of PONG: the load of the node that has pinged explains delays */
-    PEER_DROP = 1,    /* of PULL */
+    PEER_DROP = 1,    /* of PULL and AWAIT */
     PEER_SHARE = 2,   /* of PULL */
     PEER_PREFIXES = 1, /* of REMOVALS with RELAYED: the notes are deletions by prefix */
     PEER_REFUSED = 2, /* of MERGED, VERDICTS and PART */
@@ -218,6 +224,7 @@ struct peer_frame {
     union {
         uint32_t deadline_ms; /* COMMANDS: the sender's timeout; the receiver drops commands
                                  that it cannot start in time (PEER_EXPIRED) */
+        uint32_t wait_usec;   /* AWAIT */
         uint32_t cost_usec;   /* a page: an estimate of its CPU time */
     };
     uint32_t       origin;      /* COMMANDS: from a random start for each thread; with id and the
@@ -300,6 +307,7 @@ enum peer_entry_kind {
     PEER_EXPIRED,   /* empty: not executed, because the deadline passed */
     PEER_ANSWER_HELD, /* as ANSWER_PARTS, but the PARTs await a PULL */
     PEER_ANSWER_SAME, /* as ANSWER_PARTS, but the value is the copy that the command has named */
+    PEER_CLAIMED,     /* a struct reply_claim; the sender writes the miss, or waits */
 };
 /* Precedes the bytes of an entry with has_tag, and counts in its len. */
 #define PEER_TAGGED 20u /* bytes */

@@ -5,6 +5,7 @@
  *     with BIT_ITEM: (cas u64 . ttl_ms i64 . valid_ms u32 . flags u32 . value_len u32 . state u8)
  */
 #include "proto/peer.h"
+#include "types/pools.h"
 
 #include <string.h>
 
@@ -58,13 +59,26 @@ item_take(struct slice *bytes, struct peer_entry *e)
     return e->item.ttl_ms >= -1 && e->item.ttl_ms <= TTL_MS_MAX;
 }
 
+static bool
+claim_is_good(struct slice bytes)
+{
+    struct reply_claim claim;
+
+    if (bytes.len != sizeof claim) {
+        return false;
+    }
+    memcpy(&claim, bytes.ptr, sizeof claim);
+    return claim.refill_usec > 0 && claim.refill_usec <= POOLS_REFILL_MAX;
+}
+
 /* Sets the kind from the entry's first byte. Returns false if the entry does not fit it. */
 static bool
 kind_take(unsigned byte, struct peer_entry *e, struct slice *bytes)
 {
     unsigned kind = byte & ~(BIT_TAGGED | BIT_ITEM);
 
-    if (kind > PEER_ANSWER_SAME || (kind == PEER_NOT_OWNER && e->len != sizeof(node_id)) ||
+    if (kind > PEER_CLAIMED || (kind == PEER_CLAIMED && (byte != kind || !claim_is_good(*bytes))) ||
+        (kind == PEER_NOT_OWNER && e->len != sizeof(node_id)) ||
         (kind == PEER_EXPIRED && e->len != 0)) {
         return false;
     }

@@ -17,10 +17,10 @@
 #define RULES_MAX  (SETTINGS_TEXT_MAX / 5) /* of write_levels; the shortest is "a=all" */
 #define SHOWN_MAX  48U                     /* bytes of a word in a message, with its NUL */
 
-enum option { PREFIX, USERS, READERS, LEVEL, RESERVE, MAX, NEAR, OPTIONS };
+enum option { PREFIX, USERS, READERS, LEVEL, RESERVE, MAX, NEAR, REFILL, OPTIONS };
 
 static const char *const option_names[OPTIONS] = { "prefix",  "users", "readers", "level",
-                                                   "reserve", "max",   "near" };
+                                                   "reserve", "max",   "near",    "refill" };
 
 struct parser {
     struct pools_file *file;
@@ -214,11 +214,22 @@ size_set(struct parser *p, enum option option, struct slice word, struct pool_si
     }
 }
 
+static bool
+time_parse(struct slice text, usec_t most, usec_t *ret)
+{
+    int64_t time;
+
+    if (!amount_parse(text, SETTING_TYPE_USEC, &time) || time < USEC_PER_MSEC || time > most) {
+        return false;
+    }
+    *ret = time;
+    return true;
+}
+
 static void
 option_set(struct parser *p, unsigned id, enum option option, struct slice value)
 {
     struct pool *pool = &p->table->pool[id];
-    int64_t time;
 
     if (id == POOLS_DEFAULT && (option == PREFIX || option == LEVEL)) {
         error_add(p, "pool default has all other keys, at write_level; it takes no %s",
@@ -236,11 +247,11 @@ option_set(struct parser *p, unsigned id, enum option option, struct slice value
         if (!pool->has_level) {
             error_add(p, "level: expected one, all or quorum");
         }
-    } else if (amount_parse(value, SETTING_TYPE_USEC, &time) && time >= USEC_PER_MSEC &&
-               time <= POOLS_FILE_NEAR_MAX) {
-        pool->near = time;
-    } else {
+    } else if (option == NEAR && !time_parse(value, POOLS_FILE_NEAR_MAX, &pool->near)) {
         error_add(p, "near: expected a time from 1ms to 1h, such as 1s");
+    } else if (option == REFILL && !time_parse(value, POOLS_REFILL_MAX, &pool->refill)) {
+        error_add(p, "refill: expected a time from 1ms to 800ms, such as 300ms; a longer wait "
+                     "would outlast a client's timeout of 1 s");
     }
 }
 
@@ -262,7 +273,7 @@ option_parse(struct parser *p, unsigned id, struct slice word, unsigned *given)
         error_add(p, "unknown option \"%s\"; did you mean %s?", shown, hint.name);
     } else if (option == OPTIONS) {
         error_add(p, "unknown option \"%s\"; expected %s", shown,
-                  "prefix, level, reserve, max, users, readers or near");
+                  "prefix, level, reserve, max, users, readers, near or refill");
     } else if (option >= LEVEL && (*given >> option & 1)) {
         error_add(p, "%s is given twice", shown);
     } else {
@@ -346,6 +357,13 @@ pool_end(struct parser *p, struct pool *pool)
         error_add(p, "pool %s cannot have near: its level is quorum, which allows no old reads",
                   pool->name);
         pool->near = 0;
+    }
+    if (pool->refill > 0 && level == WRITE_LEVEL_QUORUM) {
+        error_add(p,
+                  "pool %s cannot have refill: its level is quorum, where a missing key is a "
+                  "free lock, and must show at once",
+                  pool->name);
+        pool->refill = 0;
     }
     if ((pool->max.share > 0 && pool->reserve.share > pool->max.share) ||
         (pool->max.bytes > 0 && pool->reserve.bytes > pool->max.bytes)) {
@@ -480,6 +498,7 @@ table_finish(struct pools *t)
     for (const struct pool *pool = t->pool; pool < t->pool + t->id_count; pool++) {
         t->levels |= (unsigned)pool->has_level << pool->level;
         t->has_near |= pool->near > 0;
+        t->has_refill |= pool->refill > 0;
         t->has_sizes |=
             (pool->reserve.share | pool->reserve.bytes | pool->max.share | pool->max.bytes) != 0;
     }

@@ -32,7 +32,7 @@ size_print(const char *name, struct pool_size size, struct buf *out)
 }
 
 static bool
-near_print(usec_t time, struct buf *out)
+time_print(const char *name, usec_t time, struct buf *out)
 {
     static const char *const units[] = { "us", "ms", "s" };
     unsigned unit = 0;
@@ -40,7 +40,7 @@ near_print(usec_t time, struct buf *out)
     for (; time % 1000 == 0 && unit < 2; unit++) {
         time /= 1000;
     }
-    return time == 0 || buf_printf(out, " near=%lld%s", (long long)time, units[unit]);
+    return time == 0 || buf_printf(out, " %s=%lld%s", name, (long long)time, units[unit]);
 }
 
 static bool
@@ -72,7 +72,8 @@ pools_print_options(const struct pools *p, unsigned id, struct buf *out)
     return ok &&
            (!pool->has_level || buf_printf(out, " level=%s", pools_level_name(pool->level))) &&
            size_print("reserve", pool->reserve, out) && size_print("max", pool->max, out) &&
-           near_print(pool->near, out) && tenants_print(p, id, POOL_RIGHT_WRITE, out) &&
+           time_print("near", pool->near, out) && time_print("refill", pool->refill, out) &&
+           tenants_print(p, id, POOL_RIGHT_WRITE, out) &&
            tenants_print(p, id, POOL_RIGHT_READ, out);
 }
 

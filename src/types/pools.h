@@ -26,6 +26,7 @@
 #define POOLS_WHOLE        1000000U            /* the share of 100 % */
 #define POOLS_DIGEST_MAX   0xffffffU
 #define POOLS_RESERVE_MAX  900000U /* the share of all reserves */
+#define POOLS_REFILL_MAX   800000  /* microseconds; clients are advised a timeout of 1 s or more */
 
 /* In the order of the setting's choices. */
 enum write_level { WRITE_LEVEL_ONE, WRITE_LEVEL_ALL, WRITE_LEVEL_QUORUM };
@@ -42,6 +43,7 @@ struct pool {
     enum write_level level;
     struct pool_size reserve, max;
     usec_t near;   /* 0: each read asks the primary */
+    usec_t refill; /* 0: no read waits for a missing key */
     unsigned line; /* in the text that was parsed; 0: none */
 };
 
@@ -70,7 +72,7 @@ struct pools {
     /* Of which keys are at level one, up to POOLS_DIGEST_MAX; 0: all or none are. */
     uint32_t digest;
     bool has_sizes; /* some pool has a reserve or a max */
-    bool has_near;
+    bool has_near, has_refill;
     char *bytes; /* that the slices point to */
 };
 

@@ -34,6 +34,13 @@ reply_is_denial(enum reply_code code)
     return code >= RPL_DENIED_KEY && code <= RPL_DENIED_COMMAND;
 }
 
+/* Says that a client is computing a missing key: node/core/refill.h. */
+struct reply_claim {
+    uint64_t word;        /* node/core/claim.h */
+    uint32_t refill_usec; /* of the key's pool */
+    uint32_t left_usec;   /* until its deadline; 0: this read has taken it */
+};
+
 /* The code and the command determine which fields are valid. */
 struct reply {
     enum reply_code code;
@@ -57,6 +64,7 @@ struct reply {
     union {
         struct slice value;       /* HIT: the bytes, if they are not pinned; BLOB: the bytes */
         uint64_t    place;        /* ON_FLASH: see live_map.h */
+        struct reply_claim claim; /* CLAIMED */
     };
     void           *pinned;       /* HIT: the item, if sent directly from the slab; else NULL */
 };

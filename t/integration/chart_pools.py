@@ -18,7 +18,7 @@ from server import Server  # noqa: E402
 
 POOLS = {"a": {"prefixes": ["a:", "%20"], "level": "all", "reserve": "2.5%", "max": "1Gi",
                "users": ["shop", "b"], "readers": ["c"]},
-         "default": {"near": "1s"}}
+         "default": {"near": "1s", "refill": "300ms"}}
 
 
 def template(**values):
@@ -38,7 +38,7 @@ def server_reads_the_rendered_pools():
         with Server(f"--pools-file={file.name}") as s, s.conn() as c:
             rows = c.stats(b"pools")
     tap.is_([rows["default:options"], rows["a:options"]],
-            ["near=1s",
+            ["near=1s refill=300ms",
              "prefix=%20 prefix=a: level=all reserve=2.5% max=1g users=b,shop readers=c"],
             "with all options")
 
@@ -50,6 +50,8 @@ def pools_that_would_stop_a_pod_are_refused():
                         ({"reserve": "88%"}, "add up to 90.5"),
                         ({"reserve": "8%", "max": "7%"}, "greater than max"),
                         ({"near": "1s"}, "cannot have near"),
+                        ({"refill": "1ms"}, "cannot have refill"),
+                        ({"refill": "801ms"}, "pattern"),
                         ({"users": ["default"]}, "names auth.username")):
         passes, said = template(pools={"a": POOLS["a"], "b": {"prefixes": ["b"], **pool}},
                                 auth={"enabled": True}, extraArgs=["--write-level=quorum"])

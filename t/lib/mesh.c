@@ -1,5 +1,6 @@
 #include "mesh.h"
 #include "cluster/view.h"
+#include "node/core/claim_wait.h"
 #include "node/replication/resync/ownership.h"
 #include "node/session/session.h"
 #include "node/session/worker_turn.h"
@@ -409,6 +410,11 @@ mesh_step(struct mesh *m)
         mesh_connect(m, from);
         if (peers_due(m->node[from].worker->peers) <= m->node[from].now) {
             peers_tick(m->node[from].worker->peers, m->node[from].now);
+            mesh_answer(m, from);
+            moved = true;
+        }
+        if (claim_wait_due(m->node[from].worker) <= m->node[from].now) {
+            claim_wait_poll(m->node[from].worker);
             mesh_answer(m, from);
             moved = true;
         }

@@ -42,29 +42,30 @@ key_fetch(uint64_t ticket)
     pthread_mutex_lock(&copy_lock);
     copy = fresh;
     pthread_mutex_unlock(&copy_lock);
-    atomic_fetch_or(&woken, near_table_release(table, STRIPE));
+    if (near_table_release(table, STRIPE)) {
+        woken = UINT64_MAX;
+    }
 }
 
 /* A lost wake-up hangs here. */
 static void
-claim_await(uint64_t claim, unsigned self)
+key_await(uint64_t claim, unsigned self)
 {
     uint64_t bit = UINT64_C(1) << self;
 
-    for (bool waits = near_table_await(table, claim, self); waits;) {
+    for (bool waits = claim_await(near_table_cell(table, STRIPE), claim); waits;) {
         while (!(atomic_fetch_and(&woken, ~bit) & bit)) {
             sched_yield();
         }
-        waits = near_table_is_awaited(table, claim);
+        waits = claim_is_awaited(near_table_cell(table, STRIPE), claim);
     }
-    near_table_leave(table, self);
 }
 
 static void
 key_read(unsigned self)
 {
     uint64_t least = acknowledged, ticket = near_table_ticket(table, STRIPE);
-    uint64_t claim = near_table_claim(table, STRIPE);
+    uint64_t claim = *near_table_cell(table, STRIPE);
 
     pthread_mutex_lock(&copy_lock);
     struct copy found = copy;
@@ -74,9 +75,9 @@ key_read(unsigned self)
     } else if (found.ticket == ticket) {
         (void)near_table_count_hit(table, STRIPE);
         atomic_fetch_add(found.value >= least ? &hits : &wrong, 1);
-    } else if (near_table_state(claim, 0) == NEAR_CLAIM_OPEN) {
-        claim_await(claim, self);
-    } else if (near_table_take(table, STRIPE, claim, USEC_PER_SEC)) {
+    } else if (claim_state(claim, 0) == CLAIM_STATE_OPEN) {
+        key_await(claim, self);
+    } else if (claim_replace(near_table_cell(table, STRIPE), claim, claim_of(USEC_PER_SEC, 0))) {
         key_fetch(ticket);
     }
 }

@@ -51,6 +51,7 @@ memoryLimit: auto
 # Pools by name; see doc/pools.md.  Only the first pool restarts the pods.  For example:
 #   sessions: {prefixes: ["session:"], level: all, reserve: 20%, users: [shop]}
 #   thumbs: {prefixes: [img_, thumb_], max: 2Gi, users: [media], readers: [shop], near: 1s}
+#   pages: {prefixes: ["page:"], refill: 300ms}
 pools: {}
 
 # Arguments of magpied, such as [--max-connections=4096, --write-level=all]; see doc/settings.md.

@@ -47,6 +47,8 @@ export class Pools {
             figure("Near", ifAny(count), "near_reads"),
             figure("Evictions", count, "evictions"),
             figure("Refusals", count, "refusals"),
+            figure("Computations saved", ifAny(count), "refill_saved"),
+            figure("Waits in vain", ifAny(count), "refill_in_vain"),
         ],
         "",
     );

@@ -25,6 +25,8 @@ static const struct text_table_column columns[] = {
     { "NEAR", .kind = TEXT_TABLE_NUMBER, .spare = 3, .usual = "0" },
     { "EVICTIONS", .kind = TEXT_TABLE_NUMBER },
     { "REFUSALS", .kind = TEXT_TABLE_NUMBER },
+    { "SAVED", .kind = TEXT_TABLE_NUMBER, .usual = "0" },
+    { "IN_VAIN", .kind = TEXT_TABLE_NUMBER, .usual = "0" },
 };
 
 /* A gateway is not asked either: it reports its counts to the nodes. */

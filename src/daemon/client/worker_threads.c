@@ -22,6 +22,7 @@
 #include "node/auth/auth_lookup.h"
 #include "node/auth/login_check.h"
 #include "node/core/app_stats.h"
+#include "node/core/claim_wait.h"
 #include "node/core/own_wait.h"
 #include "node/core/worker.h"
 #include "node/flash/flash_admit.h"
@@ -66,6 +67,7 @@ struct thread {
     struct log_limit  slowlog;
     struct log_limit logins_log, rights_log;
     struct ev_timer        deadline; /* of draining */
+    struct ev_timer        claims;   /* of claim_wait_due() */
     unsigned               overtime; /* seconds added to that */
     pthread_t              id;
     bool                   started;
@@ -276,6 +278,15 @@ thread_drive_flash(struct thread *t)
     }
 }
 
+/* Only wakes the loop; session_poll() follows. */
+static void
+thread_on_claims(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    (void)ev;
+    (void)w;
+    (void)events;
+}
+
 static void
 thread_turn_end(void *arg)
 {
@@ -312,6 +323,11 @@ thread_turn_end(void *arg)
     t->worker->wakes |= (uint64_t)(t->clients.held != NULL) << t->worker->index;
     worker_threads_wake(t->all, watches_take_ready(n->watches) | t->worker->wakes);
     t->worker->wakes = 0;
+    if (t->worker->claims.first != NULL) {
+        usec_t left = claim_wait_due(t->worker) - t->worker->now;
+
+        loop_set_timer(&t->loop, &t->claims, left > 0 ? left : 0);
+    }
 
     if (verbosity != t->verbosity) {
         /* The "verbosity" command is applied here, because node code must not use the log. */
@@ -407,6 +423,7 @@ thread_main(void *arg)
     thread_verbose(t); /* before the first iteration, so that new lines wake this thread */
     loop_run(&t->loop);
     ev_timer_stop(t->loop.ev, &t->deadline);
+    ev_timer_stop(t->loop.ev, &t->claims);
     client_conns_fini(&t->clients);
     udp_stop(&t->udp);
     link_io_fini(&t->links); /* after the sessions that wait for links */
@@ -483,6 +500,7 @@ thread_init(struct thread *t, struct worker_threads *all, struct uring *ring)
     }
     ev_timer_init(&t->deadline, thread_on_deadline, WORKER_THREADS_GRACE_SECONDS, 0.);
     t->deadline.data = t;
+    ev_timer_init(&t->claims, thread_on_claims, 0., 0.);
     ev_async_init(&t->settings, thread_on_settings);
     t->settings.data = t;
     ev_async_start(t->loop.ev, &t->settings);

@@ -51,6 +51,8 @@ struct http {
     char name[CLUSTER_NODE_MAX + 1];
 };
 
+static __thread uint64_t connection_number; /* each has a thread of its own */
+
 /* One request while it is being read. */
 struct visit {
     struct http_body body;
@@ -233,6 +235,7 @@ http_read_head(struct MHD_Connection *connection, const char *method, const stru
         .local = http_is_local(connection),
         .known = v->known,
         .now = clock_wall(),
+        .connection = connection_number,
         .tenant = tenant_follow(v->user.tenant) != NULL ? &v->as_tenant : NULL,
     };
     for (int i = 0; i < ADMIN_HEADERS; i++) {
@@ -367,14 +370,14 @@ http_on_request(void *arg, struct MHD_Connection *connection, const char *url, c
 static void *
 http_on_target(void *arg, const char *target, struct MHD_Connection *connection)
 {
-    static __thread bool is_named;
+    static _Atomic uint64_t connections;
     size_t len = strlen(target) + 1;
     struct visit *v = calloc(1, sizeof *v + len);
 
     http_conns_note(&((struct http *)arg)->port.conns, connection, clock_now());
     http_allow_silence(connection, HTTP_SILENCE_MAX);
-    if (!is_named) {
-        is_named = true;
+    if (connection_number == 0) {
+        connection_number = ++connections;
         (void)pthread_setname_np(pthread_self(), "mp-http");
     }
     if (v != NULL) {

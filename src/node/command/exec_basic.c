@@ -39,10 +39,7 @@ exec_get(struct exec_ctx *x, const struct command *c, struct reply *r)
         exec_cluster_value(w, r);
         return;
     }
-    r->code = RPL_MISS;
-    exec_count_get(w, c, found, 0);
-    miss_causes_count(w, c);
-    replica_heat_read(w, c, 0);
+    exec_miss(x, c, found, r);
 }
 
 /* gat, gats and touch differ only in their reply. */

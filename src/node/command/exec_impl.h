@@ -142,6 +142,30 @@ exec_count_get(struct worker *w, const struct command *c, enum store_found found
     exec_count_gone(w, found);
 }
 
+/* A read without touch that has found nothing. It looks up the key's pool only once. */
+static inline __attribute__((always_inline)) void
+exec_miss(struct exec_ctx *x, const struct command *c, enum store_found found, struct reply *r)
+{
+    struct worker *w = x->worker;
+    const struct pools *p = settings_pools(w->node->settings);
+
+    r->code = RPL_MISS;
+    if (p != NULL) {
+        unsigned id = pools_id_of(p, c->key);
+
+        if (p->pool[id].refill > 0 && !refill_miss(x, c, &p->pool[id], r)) {
+            x->trace.looked = false;
+            return;
+        }
+        pool_counts_add(w->pool_counts, id, POOL_MISSES);
+    }
+    metric_add(&w->metrics, M_CMD_GET, 1);
+    metric_add(&w->metrics, M_GET_MISSES, 1);
+    exec_count_gone(w, found);
+    miss_causes_count(w, c);
+    replica_heat_read(w, c, 0);
+}
+
 /* A retrieval that has found a stub, with its metadata in *r. flash_reply.h counts it. */
 static inline void
 exec_on_flash(struct exec_ctx *x, const struct command *c, const struct store_hit *h,

@@ -249,10 +249,7 @@ exec_meta_get(struct exec_ctx *x, const struct command *c, struct reply *r)
         exec_count_get(w, c, found, h.class_id);
         replica_heat_read(w, c, h.size);
     } else {
-        r->code = RPL_MISS;
-        exec_count_get(w, c, found, 0);
-        miss_causes_count(w, c);
-        replica_heat_read(w, c, 0);
+        exec_miss(x, c, found, r);
     }
 }
 

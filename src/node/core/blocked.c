@@ -32,7 +32,8 @@ static bool
 reason_has_queue(enum blocked_reason reason)
 {
     return reason != BLOCKED_NONE && reason != BLOCKED_ROOM && reason != BLOCKED_REPLIES &&
-           reason != BLOCKED_FLASH_VALUE && reason != BLOCKED_TURN;
+           reason != BLOCKED_FLASH_VALUE && reason != BLOCKED_TURN && reason != BLOCKED_NEAR &&
+           reason != BLOCKED_REFILL;
 }
 
 /* False for a peer, which times its commands itself. */

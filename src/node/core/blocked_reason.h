@@ -19,7 +19,8 @@ enum __attribute__((packed)) blocked_reason {
     BLOCKED_BUFFER,      /* memory for the rest of a long request: session_memory_poll() */
     BLOCKED_FLASH_ROOM,  /* the flash thread's next block: flash_admit_poll() */
     BLOCKED_FLASH_VALUE, /* its key's value, or a link's parked input: flash_read_end() */
-    BLOCKED_NEAR,        /* another read of its key: near_wait_poll() */
+    BLOCKED_NEAR,        /* another read of its key: claim_wait_poll() */
+    BLOCKED_REFILL,      /* the write of its missing key: claim_wait_poll() */
     BLOCKED_REASONS,
 };
 
@@ -30,8 +31,8 @@ struct blocked_queue {
 
 /* One per worker. Zeroed: no client waits. */
 struct blocked_queues {
-    /* ROOM, REPLIES and FLASH_VALUE stay empty, because each client's own events end them. TURN has
-     * queues of its own. */
+    /* ROOM, REPLIES and FLASH_VALUE stay empty, because each client's own events end them. TURN,
+     * NEAR and REFILL have queues of their own. */
     struct blocked_queue blocked[BLOCKED_REASONS];
     struct blocked_queue woken;
 };

@@ -78,7 +78,10 @@ struct client {
     /* closing after a protocol error or out of memory */
     bool                     broken;
     bool                     aborted; /* client_abort() was called, and dispatch_reap() not yet */
-    bool                     is_datagram; /* no more input will follow */
+    bool                     is_datagram : 1; /* no more input will follow */
+    bool                     has_locked : 1;    /* since its last near read: near_read.h */
+    bool                     near_rereads : 1;  /* until all are answered, they use no copy, */
+    bool                     near_waited : 1;   /* ... or wait for no other read */
     bool                     lost;    /* a reply was lost; the connection must close */
     bool                     is_woken; /* blocked_wake() was called */
     bool                     flush_failed : 1; /* a node has not confirmed flush_all */
@@ -114,8 +117,8 @@ struct client {
     union {
         struct bulkq        *bulk;          /* large values for that node; serve owns it */
         uint64_t             flush_version; /* any other client: the highest of its flush_all */
-        uint64_t             near_claim;    /* ... or what its last read has waited for */
     };
+    struct refill_reader    *refill;   /* owned; NULL until it meets a claim: refill.h */
     struct conn_row         *row;      /* its entry in "stats conns", or NULL */
     struct sent_keys        *sent_keys; /* owned; NULL until a key_prefix shortens a key */
     struct redis_session    *redis;    /* of a client that speaks RESP, else NULL */

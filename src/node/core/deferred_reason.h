@@ -15,6 +15,7 @@ enum deferred_reason {
     DEFERRED_FLASH_VALUE = 1 << 5, /* the same, but it only ends BLOCKED_FLASH_VALUE */
     DEFERRED_MEMBER = 1 << 6,      /* another member's statistics: stats_member_poll() */
     DEFERRED_TURN = 1 << 7,        /* no reply, but the client's place in fair_queue.h */
+    DEFERRED_CLAIM = 1 << 8,       /* no reply, but a wait of claim_wait.h */
 };
 
 /* Where a reply goes. Zeroed: behind the replies that the running client has so far. */

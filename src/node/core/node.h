@@ -124,6 +124,7 @@ struct node {
     struct gateway_table *gateways;   /* node/core/gateway_table.h: "stats gateways" */
     struct gateway_inbox  inbox;      /* of a gateway */
     struct near_table    *near;       /* node/core/near_table.h; NULL unless it is a gateway */
+    struct refill_table  *refills;    /* node/core/refill_table.h */
     struct request_dedup *requests;   /* node/replication/request_dedup.h */
     /* NULL without a write-ahead log. Owned by the node; set before workers are created. */
     struct wal_buffer    *wal;

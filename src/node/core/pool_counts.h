@@ -15,6 +15,8 @@ enum pool_count {
     POOL_NEAR_MISSES,
     POOL_REFUSALS,
     POOL_QUORUM_COMMANDS,
+    POOL_REFILLS_SAVED, /* these two are waits of refill.h, at the primary */
+    POOL_REFILLS_IN_VAIN,
     POOL_COUNTS
 };
 

@@ -65,6 +65,14 @@ struct worker_wal_waits {
     struct wal_wait *first, *last; /* fsync waits, in order */
 };
 
+/* Waits for claims, see claim_wait.h. */
+struct claim_waits {
+    struct claim_wait *first, *last;
+    unsigned           count;
+    usec_t             due;      /* no wait ends earlier, unless its claim does */
+    _Atomic bool       is_armed; /* any thread that ends an awaited claim clears it */
+};
+
 #define WORKER_SAMPLE_LARGE (16u << 10) /* bytes of a value or a transfer */
 
 struct worker_samplers {
@@ -141,7 +149,7 @@ struct worker {
     struct worker_wal_waits wal_waits;
     struct stats_member  *member_waits; /* list: node/stats/stats_member.c */
     struct blocked_queues queues;     /* of blocked and woken clients */
-    uint64_t              wakes;      /* other workers that the driver is to wake: near_wait.h */
+    uint64_t              wakes;      /* other workers that the driver is to wake: claim_wait.h */
     unsigned              observed;   /* flags as of the last watch_refresh(); 0: none */
     struct session       *watching;   /* list of sessions that watch */
     uint64_t              redis_clients; /* RESP connections so far */
@@ -153,6 +161,8 @@ struct worker {
     struct fair_queues    fair;       /* of the clients that wait for their turn */
     struct overload_log_vote overload;
     struct slice          key_prefix; /* that setting: node/session/prefixed_batch.h */
+    struct claim_waits    claims;
+    uint64_t              refill_readers; /* clients that have met a claim: refill.h */
 };
 
 /* Returns the session that uses rx and tx, or NULL. Set by session.c. Any thread. */

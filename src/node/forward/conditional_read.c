@@ -1,6 +1,6 @@
 #include "node/forward/conditional_read.h"
 #include "base/hash.h"
-#include "node/forward/near_wait.h"
+#include "node/forward/near_track.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
 #include "store/replica/kept_values.h"
@@ -241,7 +241,7 @@ conditional_read_keep_chunk(const struct request *r, unsigned i, struct slice ch
         if (at->is_used && at->id == r->id && at->index == i) {
             at->is_used = kept_values_write(p->worker->ctx, &at->value, chunk);
             if (!at->is_used && at->is_near) {
-                near_wait_release(p->worker, at->value.hash);
+                near_track_release(p->worker, at->value.hash);
             }
         }
     }

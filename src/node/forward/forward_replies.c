@@ -11,6 +11,7 @@
 #include "node/forward/near_track.h"
 #include "node/forward/outcomes.h"
 #include "node/forward/overload.h"
+#include "node/forward/refill_read.h"
 #include "node/forward/sent_keys.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
@@ -30,26 +31,27 @@ answer_failure(struct request *r, unsigned i, enum reply_code why)
     forward_record_latency(r, i);
 }
 
-/* Makes `one` a request for the i-th command of r, with the same reserved reply. */
-static void
-forward_copy(struct request *one, struct request *r, unsigned i)
+struct request *
+forward_split(struct request *r, unsigned i)
 {
+    struct request *one = peers_request_new(r->peers);
     struct frame_iter_walk k;
 
+    if (!one) {
+        return NULL;
+    }
     frame_iter_find(&k, r, i);
     deferred_attach(&one->deferred, r->deferred.client, DEFERRED_FORWARD);
     one->block = r->block;
     sendq_hold(one->block);
     one->at = (uint32_t)(k.entry.ptr - r->block->bytes) - PEER_HEADER; /* as if it had a frame */
     one->len = PEER_HEADER + (uint32_t)k.entry.len;
-    one->deadline = overload_renew(r);
-    one->asked = r->asked;
-    one->awaited = request_awaited(r, r->peers->worker->now);
-    one->is_unsure = r->is_unsure;
     one->origin = r->origin;
     one->slot[0] = r->slot[i];
     one->count = 1;
     one->missing = 1;
+    near_track_move(r, i, one);
+    return one;
 }
 
 /* Handles NOT_OWNER, which means that the views differ; named is the peer's primary, or 0.
@@ -57,20 +59,19 @@ forward_copy(struct request *one, struct request *r, unsigned i)
 static void
 answer_not_owner(struct request *r, unsigned i, node_id named, usec_t now)
 {
-    struct request *one = peers_request_new(r->peers);
     struct worker *w = r->peers->worker;
     bool again = r->turned_away == 0 || named == 0 || w->view->replicas > 1;
+    struct request *one = again ? forward_split(r, i) : NULL;
 
     metric_add(&w->metrics, M_NOT_OWNER, 1);
-    if (!one || !again) {
-        if (one) {
-            peers_request_free(r->peers, one);
-        }
+    if (!one) {
         answer_failure(r, i, RPL_PEER_DOWN);
         return;
     }
-    forward_copy(one, r, i);
-    near_track_move(r, i, one);
+    one->deadline = overload_renew(r);
+    one->asked = r->asked;
+    one->awaited = request_awaited(r, w->now);
+    one->is_unsure = r->is_unsure;
     one->item = r->item;
     r->item = NULL;
     one->turned_away = (uint8_t)(r->turned_away + (r->turned_away < UINT8_MAX));
@@ -192,6 +193,11 @@ answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct sl
 
         memcpy(&named, bytes.ptr, sizeof named);
         answer_not_owner(r, i, named, d->worker->now);
+    } else if (e->kind == PEER_CLAIMED) {
+        struct reply_claim claim;
+
+        memcpy(&claim, bytes.ptr, sizeof claim);
+        refill_read_take(r, i, claim);
     } else if (d) {
         answer_failure(r, i, RPL_PEER_BUSY);
     }
@@ -263,6 +269,12 @@ request_find(const struct link *l, uint64_t id)
     return r->kind == REQUEST_COMMANDS || r->kind == REQUEST_FLUSH ? r : NULL;
 }
 
+static inline bool
+is_for_client(enum peer_entry_kind kind)
+{
+    return kind != PEER_NOT_OWNER && kind != PEER_EXPIRED && kind != PEER_CLAIMED;
+}
+
 /* Inlined, so that a node pays nothing for what only a gateway does. */
 static inline __attribute__((always_inline)) bool
 replies_take(struct link *l, const struct peer_frame *f, struct slice body, const bool is_gateway,
@@ -301,10 +313,10 @@ replies_take(struct link *l, const struct peer_frame *f, struct slice body, cons
         } else if (__builtin_expect(e.has_tag || l->read_credit > 0, 0) && r->slot[i]) {
             (void)conditional_read_keep(r, i, &e, bytes, false);
         }
-        if (is_gateway && r->slot[i] && e.kind != PEER_NOT_OWNER && e.kind != PEER_EXPIRED) {
+        if (is_gateway && r->slot[i] && is_for_client(e.kind)) {
             outcomes_note(&commands, r, i, &e, bytes);
         }
-        if (has_prefix && r->slot[i] && e.kind != PEER_NOT_OWNER) {
+        if (has_prefix && r->slot[i] && is_for_client(e.kind)) {
             bytes = sent_keys_restore(&keys, r, i, bytes);
         }
         if (r->slot[i] || r->kind == REQUEST_FLUSH) {

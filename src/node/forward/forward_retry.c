@@ -7,6 +7,7 @@
 #include "node/forward/forward_pull.h"
 #include "node/forward/near_track.h"
 #include "node/forward/overload.h"
+#include "node/forward/refill_read.h"
 #include "node/forward/retry_order.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
@@ -103,8 +104,9 @@ forward_retry_link(struct link *l, usec_t now)
 
 /* Executes the command and fills its reserved reply. */
 static void
-command_run(struct request *retried, struct replyq_segment *slot, const struct frame_iter_walk *k)
+command_run(struct request *retried, unsigned i, const struct frame_iter_walk *k)
 {
+    struct replyq_segment *slot = retried->slot[i];
     const struct command *c = &k->c;
     struct client *d = retried->deferred.client;
     struct reply r = { 0 };
@@ -121,6 +123,8 @@ command_run(struct request *retried, struct replyq_segment *slot, const struct f
     }
     if (exec_owned_is_failed_get(c, &r)) {
         forward_fail_reply(d, slot, c, r.code);
+    } else if (r.code == RPL_CLAIMED) {
+        refill_read_take(retried, i, r.claim);
     } else if (r.code != RPL_ON_FLASH || !flash_reply_defer(d, &from.target, c, &r, NULL)) {
         deferred_reply(d, &from.target, c, &r);
     }
@@ -128,11 +132,11 @@ command_run(struct request *retried, struct replyq_segment *slot, const struct f
 
 /* This node has become the key's primary. */
 static void
-command_run_here(struct request *r, struct replyq_segment *slot, const struct frame_iter_walk *k)
+command_run_here(struct request *r, unsigned i, const struct frame_iter_walk *k)
 {
-    struct wal_wait *g = wal_wait_open(r->deferred.client, &slot);
+    struct wal_wait *g = wal_wait_open(r->deferred.client, &r->slot[i]);
 
-    command_run(r, slot, k);
+    command_run(r, i, k);
     wal_wait_close(r->deferred.client->worker, g);
 }
 
@@ -182,7 +186,7 @@ command_add(struct request *r, unsigned i, const struct frame_iter_walk *k, stru
     l->open_frame->is_hearsay = l->open_frame->is_hearsay || is_hearsay;
     l->open_frame->is_unsure = l->open_frame->is_unsure || r->is_unsure;
     l->open_frame->is_kept = l->open_frame->is_kept || r->is_kept;
-    link_stats_add(l->row, PEER_ROW_RETRIES, 1);
+    link_stats_add(l->row, PEER_ROW_RETRIES, r->kind != REQUEST_WAITING);
     if (r->item) {
         forward_retry_add_value(l, r->item);
         r->item = NULL;
@@ -221,7 +225,7 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
         if (admission.verdict == ADMIT_RUN) {
             uint32_t direct = worker_key_commands(w) - w->indirect;
 
-            command_run_here(r, r->slot[i], k);
+            command_run_here(r, i, k);
             w->indirect = worker_key_commands(w) - direct; /* it counts as forwarded */
             forward_record_latency(r, i);
             return RETRY_DONE;
@@ -302,7 +306,7 @@ forward_retry_step(struct peers *p, usec_t now)
         }
         switch (request_send(r)) {
         case RETRY_DONE:
-            metric_add(&p->worker->metrics, M_FORWARD_RETRIES, 1);
+            metric_add(&p->worker->metrics, M_FORWARD_RETRIES, r->kind != REQUEST_WAITING);
             forward_end(r);
             break;
         case RETRY_WAIT:

@@ -5,8 +5,8 @@
 #include "node/forward/forward.h"
 #include "node/forward/forward_retry.h"
 #include "node/forward/gateway_server.h"
-#include "node/forward/near_wait.h"
 #include "node/forward/overload.h"
+#include "node/forward/refill_read.h"
 #include "node/peer/link_gateway.h"
 #include "node/peer/link_ping.h"
 #include "node/replication/copies/copy_fetch.h"
@@ -47,6 +47,7 @@ on_disconnected(struct link *l)
     resync_disconnected(l);
     copy_fetch_disconnected(l);
     eviction_report_disconnected(l);
+    refill_read_resume(l->peers, l, l->peers->worker->now);
     l->prefixes_sent = 0;
 }
 
@@ -177,6 +178,7 @@ static void
 on_peers_fini(struct peers *p)
 {
     copy_keep_attach(p->worker, NULL);
+    refill_read_resume(p, NULL, INT64_MAX);
     forward_retry_drop(p);
     free(p->offers);
     free(p->heat);
@@ -198,12 +200,10 @@ on_peers_tick(struct peers *p, usec_t now)
 {
     struct worker *w = p->worker;
 
+    refill_read_resume(p, NULL, now);
     forward_retry_step(p, now);
     if (w->view->is_gateway) {
         eviction_relay_step(p, now);
-        if (worker_first_blocked(w, BLOCKED_NEAR)) {
-            near_wait_poll(w);
-        }
         return; /* it has no records */
     }
     blocked_end_if(w, BLOCKED_NETWORK, overload_network_wait_is_over);

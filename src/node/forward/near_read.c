@@ -1,16 +1,14 @@
 #include "node/forward/near_read.h"
-#include "node/core/deferred.h"
+#include "node/core/claim_wait.h"
 #include "node/core/near_table.h"
 #include "node/core/pool_counts.h"
 #include "node/forward/near_copy.h"
-#include "node/forward/near_wait.h"
 #include "node/forward/sent_keys.h"
 
 #define WAIT_MAX       (250 * USEC_PER_MSEC) /* for the read of another client */
 #define RENEW_AGE_MIN  (100 * USEC_PER_MSEC)
 #define RENEW_HITS_AGE (16 * USEC_PER_SEC) /* the product of a copy's hits and its age */
 #define ATTEMPTS       3u                  /* against other threads that change the claim */
-#define WAITED_IN_VAIN UINT64_C(1)         /* as client.near_claim */
 
 #define PLAIN_FLAGS                                                                                \
     (META_BIT('b') | META_BIT('f') | META_BIT('k') | META_BIT('q') | META_BIT('s') |               \
@@ -177,6 +175,9 @@ copy_look(struct read *k)
     if (age >= k->pool->near || item->valid_ms == 0 || age >= item->valid_ms * USEC_PER_MSEC) {
         return COPY_MISSING;
     }
+    if (!(item->state & PEER_ITEM_EXISTS) && k->copy.asked <= near_table_locked_at(w->node->near)) {
+        return COPY_MISSING; /* the lock's last holder may have stored the key */
+    }
     if ((item->state & PEER_ITEM_MARKED) && k->c->op == OP_META_GET) {
         return COPY_USELESS; /* only the primary can tell which client recaches the item */
     }
@@ -211,12 +212,12 @@ renewal_is_due(const struct read *k, struct near_table *t)
 
 /* A reply that takes longer than the pool's time serves no other read. */
 static bool
-claim_take(const struct read *k, struct near_table *t)
+stripe_claim(const struct read *k, struct near_table *t)
 {
     usec_t time = k->pool->near < WAIT_MAX ? k->pool->near : WAIT_MAX;
 
-    return near_table_state(k->claim, k->now) == NEAR_CLAIM_NONE &&
-           near_table_take(t, k->stripe, k->claim, k->now + time);
+    return claim_state(k->claim, k->now) == CLAIM_STATE_NONE &&
+           claim_replace(near_table_cell(t, k->stripe), k->claim, claim_of(k->now + time, 0));
 }
 
 /* After a wait in vain, the client's reads go out at once until they are all answered. Otherwise
@@ -224,7 +225,25 @@ claim_take(const struct read *k, struct near_table *t)
 static bool
 may_wait(const struct read *k)
 {
-    return !k->has_waited && k->client->near_claim != WAITED_IN_VAIN && primary_answers(k);
+    return !k->has_waited && !k->client->near_waited && primary_answers(k);
+}
+
+/* Blocks the client. Returns false if there is no room. */
+static bool
+wait_begin(const struct read *k, struct near_table *t)
+{
+    struct client *d = k->client;
+    struct claim_wait *wait =
+        claim_wait_new(d, near_table_cell(t, k->stripe), k->claim, sizeof *wait);
+
+    if (wait == NULL) {
+        return false;
+    }
+    wait->on_end = claim_wait_unblock;
+    d->begun = BEGUN_NEAR;
+    d->active = d->worker->now;
+    blocked_begin(d, BLOCKED_NEAR);
+    return true;
 }
 
 /* The claim is loaded before the copy, because a reply stores the copy first. */
@@ -233,21 +252,21 @@ read_decide(struct read *k, struct near_table *t)
 {
     for (unsigned attempt = 0; attempt < ATTEMPTS; attempt++) {
         k->ticket = near_table_ticket(t, k->stripe);
-        k->claim = near_table_claim(t, k->stripe);
-        enum near_claim_state state = near_table_state(k->claim, k->now);
+        k->claim = atomic_load(near_table_cell(t, k->stripe));
+        enum claim_state state = claim_state(k->claim, k->now);
 
-        if (k->ticket == 0 || state == NEAR_CLAIM_BARRED) {
+        if (k->ticket == 0 || state == CLAIM_STATE_BARRED) {
             return NEAR_READ_FORWARD;
         }
-        enum copy_use use = copy_look(k);
+        enum copy_use use = k->client->near_rereads ? COPY_USELESS : copy_look(k);
 
-        if (use == COPY_SERVES && !(renewal_is_due(k, t) && claim_take(k, t)) && answer(k)) {
+        if (use == COPY_SERVES && !(renewal_is_due(k, t) && stripe_claim(k, t)) && answer(k)) {
             return NEAR_READ_ANSWERED;
         }
-        if (use != COPY_MISSING || claim_take(k, t) || !may_wait(k)) {
+        if (use != COPY_MISSING || stripe_claim(k, t) || !may_wait(k)) {
             break;
         }
-        if (state == NEAR_CLAIM_OPEN && near_wait_begin(k->client, k->claim)) {
+        if (state == CLAIM_STATE_OPEN && wait_begin(k, t)) {
             return NEAR_READ_BLOCKED;
         }
     }
@@ -264,13 +283,19 @@ near_read_run(struct client *d, struct command *c, uint16_t target)
 
     k.has_waited = d->begun == BEGUN_NEAR;
     d->begun = BEGUN_NOTHING;
-    d->near_claim = d->deferred ? d->near_claim : 0;
+    if (!d->deferred) {
+        d->near_waited = d->near_rereads = false;
+    }
     if (!w->peers->has_near || !is_plain(c)) {
         return NEAR_READ_FORWARD;
     }
     k.pool = near_track_pool(w->peers, c->key);
     if (k.pool->near == 0) {
         return NEAR_READ_FORWARD;
+    }
+    if (d->has_locked) {
+        d->has_locked = false;
+        d->near_rereads = true;
     }
     k.client = d;
     k.c = c;
@@ -280,7 +305,7 @@ near_read_run(struct client *d, struct command *c, uint16_t target)
     enum near_read_result result = read_decide(&k, w->node->near);
 
     if (k.has_waited && result == NEAR_READ_FORWARD) {
-        d->near_claim = WAITED_IN_VAIN;
+        d->near_waited = true;
     }
     return result;
 }

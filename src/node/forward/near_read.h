@@ -3,7 +3,11 @@
  *
  * A copy (near_copy.h) serves until the pool's time has passed since its read was sent, the item
  * expires, or this gateway forwards a write of the key (near_track.h). Without a copy, one read
- * goes to the primary and the others wait for it (near_wait.h).
+ * goes to the primary and the others wait for it (node/core/claim_wait.h).
+ *
+ * An application that takes a lock reads its key again, to see what the last holder has stored. So
+ * the connection's next read goes to the primary. It may take the lock on another connection, so
+ * each lock also ends all kept misses of the gateway.
  *
  * A copy that is read often is renewed early, by one read, while the others go on using it. So the
  * readers of a hot key do not wait, and its primary sees it in use however long the time is.

@@ -1,9 +1,9 @@
 #include "node/forward/near_track.h"
 #include "node/command/key_walk.h"
+#include "node/core/claim_wait.h"
 #include "node/core/near_table.h"
 #include "node/core/tenant.h"
 #include "node/forward/near_copy.h"
-#include "node/forward/near_wait.h"
 #include "node/peer/frame_iter.h"
 
 static struct near_table *
@@ -12,13 +12,44 @@ table_of(const struct peers *p)
     return p->worker->node->near;
 }
 
+/* True if the command can take a lock. A transaction may have SETNX. */
+static bool
+is_lock(const struct command *c)
+{
+    if (c->op == OP_META_SET) {
+        return c->meta.mode == 'E' || command_has_flag(c, 'C');
+    }
+    return c->op == OP_ADD || c->op == OP_CAS || c->op == OP_TRANSACT ||
+           (c->op == OP_SET && c->cas != 0);
+}
+
+/* A lock in any pool counts, so that its reply is seen. */
 static bool
 is_near_write(const struct peers *p, const struct command *c)
 {
     uint64_t changing = META_BIT('N') | META_BIT('T') | META_BIT('R');
     bool writes = c->op == OP_META_GET ? (c->meta.has & changing) != 0 : op_has(c->op, CMD_WRITE);
 
-    return writes && op_has(c->op, CMD_KEY) && near_track_pool(p, c->key)->near > 0;
+    return writes && op_has(c->op, CMD_KEY) && (is_lock(c) || near_track_pool(p, c->key)->near > 0);
+}
+
+void
+near_track_release(struct worker *w, uint64_t hash)
+{
+    if (near_table_release(w->node->near, near_table_stripe(hash))) {
+        claim_wait_wake(w);
+    }
+}
+
+static void
+lock_note(struct client *d, const struct command *c, struct slice reply)
+{
+    const struct worker *w = d->worker;
+
+    if (is_lock(c) && (c->op == OP_TRANSACT || reply_peek(c, reply) == PEEK_YES)) {
+        d->has_locked = true;
+        near_table_note_lock(w->node->near, node_exact_time(w->node, w->now));
+    }
 }
 
 void
@@ -101,7 +132,7 @@ near_track_unsent(struct peers *p, const struct command *c)
     if (is_near_write(p, c)) {
         near_table_invalidate(table_of(p), near_table_stripe(c->hash));
     } else if (peer_has_ticket(c)) {
-        near_wait_release(p->worker, c->hash);
+        near_track_release(p->worker, c->hash);
     }
 }
 
@@ -129,6 +160,9 @@ near_track_reply(struct outcomes_cursor k, struct request *r, unsigned i,
 
     if (!peer_has_ticket(&walk.c)) {
         near_table_end_write(t, stripe);
+        if (r->deferred.client) {
+            lock_note(r->deferred.client, &walk.c, reply);
+        }
         (void)conditional_read_keep(r, i, e, reply, false);
         return;
     }
@@ -139,7 +173,7 @@ near_track_reply(struct outcomes_cursor k, struct request *r, unsigned i,
         near_copy_keep(r, &walk.c, e, reply);
     }
     if (!is_current || !awaits_chunks) {
-        near_wait_release(r->peers->worker, walk.c.hash);
+        near_track_release(r->peers->worker, walk.c.hash);
     }
 }
 
@@ -158,9 +192,11 @@ near_track_give_up(struct request *r)
         uint64_t hash = store_hash(walk.c.key);
 
         if (peer_has_ticket(&walk.c)) {
-            near_wait_release(w, hash);
+            near_track_release(w, hash);
         } else { /* it may still be executed, after a read on another link */
-            near_wait_wake(w, near_table_bar(t, near_table_stripe(hash), w->now + timeout));
+            if (near_table_bar(t, near_table_stripe(hash), w->now + timeout)) {
+                claim_wait_wake(w);
+            }
             near_table_end_write(t, near_table_stripe(hash));
         }
     }

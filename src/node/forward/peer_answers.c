@@ -1,5 +1,6 @@
 #include "node/forward/peer_answers.h"
 #include "node/core/bulkq.h"
+#include "node/core/refill.h"
 #include "node/core/reply_writer.h"
 #include "node/core/route.h"
 #include "node/flash/flash_reply.h"
@@ -224,11 +225,12 @@ peer_answers_put_on_flash(struct peer_answers *a, const struct deferred_target *
     }
 }
 
-void
-peer_answers_refuse(struct peer_answers *a, unsigned i, enum peer_entry_kind why, node_id owner)
+/* Writes an entry that is not for the client. */
+static void
+answers_put_bytes(struct peer_answers *a, unsigned i, enum peer_entry_kind kind, struct slice bytes)
 {
     struct worker *w = a->d->worker;
-    struct peer_entry e = { .kind = why, .len = why == PEER_NOT_OWNER ? sizeof owner : 0 };
+    struct peer_entry e = { .kind = kind, .len = (uint32_t)bytes.len };
 
     if (a->head && i != (unsigned)a->first + a->count) {
         peer_answers_end(a);
@@ -237,9 +239,29 @@ peer_answers_refuse(struct peer_answers *a, unsigned i, enum peer_entry_kind why
         answers_begin(a, i);
     }
     peer_write_entry(&e, w->tx + w->tx_used);
-    memcpy(w->tx + w->tx_used + PEER_ENTRY, &owner, e.len);
+    memcpy(w->tx + w->tx_used + PEER_ENTRY, bytes.ptr, bytes.len);
     w->tx_used += PEER_ENTRY + e.len;
     a->count++;
+}
+
+void
+peer_answers_refuse(struct peer_answers *a, unsigned i, enum peer_entry_kind why, node_id owner)
+{
+    answers_put_bytes(a, i, why, slice_of(&owner, why == PEER_NOT_OWNER ? sizeof owner : 0));
+}
+
+void
+peer_answers_put_claim(struct peer_answers *a, unsigned i, const struct command *c, struct reply *r)
+{
+    if (a->asked->flags & PEER_STREAM) {
+        answers_put_bytes(a, i, PEER_CLAIMED, slice_of(&r->claim, sizeof r->claim));
+        return;
+    }
+    if (r->claim.left_usec > 0) {
+        refill_count_miss(a->d->worker, c->key);
+    }
+    r->code = RPL_MISS;
+    peer_answers_put(a, i, c, r);
 }
 
 node_id

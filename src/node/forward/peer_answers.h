@@ -28,6 +28,9 @@ void peer_answers_put(struct peer_answers *a, unsigned i, const struct command *
 /* The same for RPL_ON_FLASH. The reply follows in a frame of its own, unless it is held. */
 void peer_answers_put_on_flash(struct peer_answers *a, const struct deferred_target *target,
                                struct flash_held *held, const struct command *c, struct reply *r);
+/* The same for RPL_CLAIMED. Releases up to 0.4.0 get the miss. */
+void peer_answers_put_claim(struct peer_answers *a, unsigned i, const struct command *c,
+                            struct reply *r);
 /* Reports why the i-th command is not executed. */
 void peer_answers_refuse(struct peer_answers *a, unsigned i, enum peer_entry_kind why,
                          node_id owner);

@@ -6,7 +6,7 @@
  * commands on the same key are parked too, which keeps their order.
  *
  * Frames of records or chunks also need room.  All other frames then follow them in order, except
- * commands, pulls and pings.  A command with a chunked value is ordered like its chunks.
+ * commands, pulls, waits and pings.  A command with a chunked value is ordered like its chunks.
  *
  * Parked input counts in the buffer budget, and may fill a quarter of it.  Then the link waits.
  *

@@ -2,6 +2,7 @@
 #include "cluster/view.h"
 #include "node/command/exec_owned.h"
 #include "node/command/tenant_link.h"
+#include "node/core/refill.h"
 #include "node/core/reply_writer.h"
 #include "node/core/upload.h"
 #include "node/flash/flash_reply.h"
@@ -151,6 +152,8 @@ serve_command(struct peer_answers *a, unsigned i, struct command *c, enum peer_v
         peer_answers_refuse(a, i, PEER_EXPIRED, 0);
     } else if (__builtin_expect(r.code == RPL_ON_FLASH, 0)) {
         peer_answers_put_on_flash(a, &from.target, &a->d->serve->on_flash, c, &r);
+    } else if (__builtin_expect(r.code == RPL_CLAIMED, 0)) {
+        peer_answers_put_claim(a, i, c, &r);
     } else if (from.item ? !peer_uploads_begin(&a->d->serve->uploads, &from, c, &r) : is_ready) {
         peer_answers_put(a, i, c, &r);
     }
@@ -471,6 +474,15 @@ serve_pull(struct client *d, const struct peer_frame *f, struct slice body)
 }
 
 static enum serve_end
+serve_await(struct client *d, const struct peer_frame *f, struct slice body)
+{
+    if (!refill_serve(d, f, body)) {
+        d->closing = d->broken = true;
+    }
+    return SERVE_GO;
+}
+
+static enum serve_end
 serve_resync(struct client *d, const struct peer_frame *f, struct slice body)
 {
     return page_server_run(d, f, body, d->serve->heard) ? SERVE_GO : SERVE_FULL;
@@ -543,7 +555,8 @@ serve_park_frame(struct client *d, const struct peer_frame *f, struct slice body
     struct peer_parked_origin from = { *f, d->serve->heard, d->is_held_up, 0 };
     bool is_stored = f->type == PEER_RECORDS || f->type == PEER_PART || f->type == PEER_OFFER;
 
-    if (f->type == PEER_COMMANDS || f->type == PEER_PULL || f->type == PEER_PING) {
+    if (f->type == PEER_COMMANDS || f->type == PEER_PULL || f->type == PEER_PING ||
+        f->type == PEER_AWAIT) {
         return PEER_PARKED_NOT;
     }
     return peer_parked_offer_unkeyed(d, &d->serve->parked, is_stored ? body.len : 0, &from, body);

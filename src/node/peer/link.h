@@ -56,6 +56,7 @@ enum request_kind {
     REQUEST_COMMANDS,  /* forwarded commands of one client */
     REQUEST_FLUSH,     /* flush_all, or a step of a walk; the reply is not for the client */
     REQUEST_COALESCED, /* a get that shares another request's reply; never sent, on no list */
+    REQUEST_WAITING,   /* a read that waits for a claim, or has: refill_read.h */
     REQUEST_RECORDS,   /* records for a replica */
     REQUEST_OFFER,     /* unverified records for their primary: handoff.h */
 };
@@ -83,7 +84,7 @@ struct request {
     uint32_t            charge[FLOW_WINDOW_CLASSES]; /* bytes in the link's windows */
     bool                in_parts;      /* has records with a value in the bulk queue */
     union {
-        struct { /* COMMANDS, FLUSH, COALESCED */
+        struct { /* COMMANDS, FLUSH, COALESCED, WAITING */
             usec_t          asked;       /* when its first command arrived */
             uint64_t        begun;       /* bit i: the text around the value of reply i has come,
                                             so that the command is not retried */
@@ -102,7 +103,10 @@ struct request {
             bool            is_unsure;   /* an earlier attempt may have been executed */
             bool            is_kept;     /* at the last overload_renew() */
             uint16_t        join_index;  /* COALESCED: which reply it shares */
-            struct request *join_next;   /* COALESCED: in the list of joiners */
+            union {
+                struct request *join_next; /* COALESCED: in the list of joiners */
+                usec_t          claimed;   /* WAITING: refill_claimed_at() */
+            };
             /* the reserved replies; NULL once filled */
             struct replyq_segment *slot[BATCH_MAX];
         };

@@ -83,7 +83,7 @@ struct peers_gateway {
 /* A chunked value that is kept as it arrives; node/forward/conditional_read.c owns it. */
 struct peers_capture {
     bool              is_used;
-    bool              is_near; /* its end releases the claim on its key: near_wait.h */
+    bool              is_near; /* its end releases the claim on its key: near_table.h */
     unsigned          index; /* of the reply */
     uint64_t          id;    /* of the request */
     struct kept_value value;
@@ -109,6 +109,8 @@ struct peers {
     struct request   *retrying;
     struct request   *retrying_last;
     usec_t            retrying_at; /* time of the next retry */
+    struct request   *waiting;     /* reads that wait for a claim: refill_read.h */
+    unsigned          waiting_count;
     uint32_t          origin;      /* of the newest stream; it starts at random */
     uint64_t          ring_number;   /* ring_number of the view */
     uint64_t          primaries;     /* digest of its rings, and of the nodes that serve */

@@ -15,6 +15,7 @@
  */
 #pragma once
 #include "node/core/exec_ctx.h"
+#include "node/core/refill.h"
 #include "store/store.h"
 #include "store/store_replication.h"
 #include "types/command.h"
@@ -35,10 +36,11 @@ void replicate_delete(struct exec_ctx *x, struct store_txn *t);
  * key for absent, so a value that only another node or a takeover has must not come back. */
 void replicate_miss(struct exec_ctx *x, struct store_txn *t);
 
-/* Ends a transaction. Costs one test on a single node without a write-ahead log. */
+/* Ends a transaction. Costs two tests on a single node without a write-ahead log. */
 static inline void
 replicate_unlock(struct exec_ctx *x, struct store_txn *t)
 {
+    refill_stored(x->worker, t);
     if (__builtin_expect(x->worker->replicates, 0) && (t->changed || !t->old)) {
         (t->changed ? replicate_change : replicate_miss)(x, t);
     } else {

@@ -221,7 +221,8 @@ dispatch_cluster(struct client *client, struct command *c, const struct worker_m
         exec_ctx_init(&x, client);
         dispatch_local(client, &x, c, false);
     }
-    return !reports_error || !is_last || remote_end_multiget(client, c);
+    return !reports_error || !is_last || client->blocked == BLOCKED_REFILL ||
+           remote_end_multiget(client, c);
 }
 
 /* Answers a refused command. That also ends a flush_all or a multiget that has begun. */
@@ -325,27 +326,33 @@ static unsigned
 batch_execute(struct client *client, unsigned n, enum batch_end end)
 {
     struct worker *w = client->worker;
-    unsigned streamed = end == BATCH_STREAM ? n - 1 : n;
+    unsigned streamed = end == BATCH_STREAM ? n - 1 : n, i = 0;
     struct exec_ctx x;
 
     exec_ctx_init(&x, client);
     w->wal_waits.passed = false;
-    for (unsigned i = 0; i < n; i++) {
+    for (; i < n; i++) {
         struct command *c = &w->batch[i];
 
         if (!client_has_room(client) || client->dump || client->blocked != BLOCKED_NONE ||
             !time_slice_admit(&w->time_slice, c->op) ||
             !(i == streamed ? dispatch_upload(&x, c, &w->marks[i])
                             : dispatch_command(client, &x, c, &w->marks[i]))) {
-            if (client->blocked == BLOCKED_FLASH_VALUE) {
-                batch_read_ahead(client, i + 1, n);
-            }
-            batch_put_back(client, i);
-            return i;
+            break;
         }
         if (client->closing || client->watcher) {
             return i + 1;
         }
+    }
+    if (client->blocked == BLOCKED_REFILL) {
+        i--; /* that read has run without a reply, so that no hit pays for a check */
+    }
+    if (i < n) {
+        if (client->blocked == BLOCKED_FLASH_VALUE) {
+            batch_read_ahead(client, i + 1, n);
+        }
+        batch_put_back(client, i);
+        return i;
     }
     if (end == BATCH_CLOSE && !client->dump) {
         client->closing = true;

@@ -1,5 +1,7 @@
 #include "node/session/session.h"
 #include "node/auth/auth.h"
+#include "node/core/claim_wait.h"
+#include "node/core/refill.h"
 #include "node/core/conn_table.h"
 #include "node/core/fair_queue.h"
 #include "node/core/reply_writer.h"
@@ -7,7 +9,6 @@
 #include "node/core/upload.h"
 #include "node/flash/flash_admit.h"
 #include "node/flash/flash_read.h"
-#include "node/forward/near_wait.h"
 #include "node/forward/peer_server.h"
 #include "node/peer/peers.h"
 #include "node/session/dispatch.h"
@@ -178,8 +179,8 @@ session_poll(struct worker *w)
     if (worker_first_blocked(w, BLOCKED_BUFFER)) {
         session_memory_poll(w);
     }
-    if (worker_first_blocked(w, BLOCKED_NEAR)) {
-        near_wait_poll(w);
+    if (claim_wait_due(w) <= w->now) {
+        claim_wait_poll(w);
     }
     if (w->member_waits) {
         stats_member_poll(w);
@@ -254,6 +255,7 @@ session_free(struct session *s)
     dispatch_release(&s->client_state);
     peer_server_free(s->client_state.worker, s->client_state.serve);
     free(s->client_state.sent_keys);
+    free(s->client_state.refill);
     redis_session_free(s->client_state.redis);
     free(s->client_state.tenant);
     free(s->client_state.key_tenant);
@@ -568,6 +570,7 @@ session_rx(struct session *s, size_t n, usec_t now)
         d->active = now;
     } else {
         recvbuf_received(&d->in, w->rx, n);
+        refill_on_input(d, n);
     }
     if (d->serve) {
         peer_server_received(d, now);

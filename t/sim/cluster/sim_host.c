@@ -6,6 +6,7 @@
 #include "host_flash.h"
 #include "membership/membership.h"
 #include "old_release.h"
+#include "node/core/claim_wait.h"
 #include "node/core/reply_writer.h"
 #include "node/node_setup.h"
 #include "node/peer/link.h"
@@ -276,6 +277,9 @@ worker_loop_turn(struct loop *l)
         if (is_due) {
             peers_tick(l->worker->peers, host_now(h));
         }
+        if (h->stalled == 0 && claim_wait_due(l->worker) <= host_now(h)) {
+            claim_wait_poll(l->worker);
+        }
         if (h->stalled == 0 && (!h->has_many_links || is_due || l->walked != view)) {
             l->walked = view;
             worker_links(l);
@@ -286,7 +290,15 @@ worker_loop_turn(struct loop *l)
         if (h->stalled == 0 && (h->control || h->gateway)) {
             worker_evidence(l);
         }
-        at = host_when(h, peers_due(l->worker->peers));
+        for (; l->worker->wakes != 0; l->worker->wakes &= l->worker->wakes - 1) {
+            struct loop *other = &h->loop[__builtin_ctzll(l->worker->wakes)];
+
+            if (other->worker->claims.first != NULL) {
+                loop_hurry(other);
+            }
+        }
+        at = peers_due(l->worker->peers);
+        at = host_when(h, claim_wait_due(l->worker) < at ? claim_wait_due(l->worker) : at);
         timer_hasten(h->world, &l->wake, at < h->world->now + 500 ? h->world->now + 500 : at);
     }
     host_flash_submit(l);

@@ -12,8 +12,11 @@
 #define STALL_PERIOD   (300 * USEC_PER_MSEC)
 
 /* The keys of ledger_is_near(). */
-#define NEAR_ONE "near-o prefix=o:r:3 prefix=o:c:3 prefix=o:l:3 prefix=o:s:3 level=one"
-#define NEAR_ALL "near-a prefix=a:r:3 prefix=a:c:3 prefix=a:l:3 prefix=a:s:3 level=all"
+#define NEAR_ONE   "near-o prefix=o:r:3 prefix=o:c:3 prefix=o:l:3 prefix=o:s:3 level=one"
+#define NEAR_ALL   "near-a prefix=a:r:3 prefix=a:c:3 prefix=a:l:3 prefix=a:s:3 level=all"
+/* The registers and counters with a number that starts with 2. */
+#define REFILL_ONE "refill-o prefix=o:r:2 prefix=o:c:2 level=one"
+#define REFILL_ALL "refill-a prefix=a:r:2 prefix=a:c:2 level=all"
 
 /* By testbed.rules. The last two reserve enough for the keys of ledger_is_reserved(). */
 static const char *const pools[] = {
@@ -21,12 +24,13 @@ static const char *const pools[] = {
     "kept-o prefix=o:l:1 prefix=o:s:1 level=one reserve=5%\n"
     "kept-a prefix=a:l:1 prefix=a:s:1 level=all reserve=5%\n"
     "kept-q prefix=q:l:1 prefix=q:s:1 level=quorum reserve=1m\n" NEAR_ONE " near=1s\n" NEAR_ALL
-    " near=1s\n",
+    " near=1s refill=20ms\n" REFILL_ONE " refill=300ms\n" REFILL_ALL " refill=50ms\n",
     "kept-o prefix=o:l:1 prefix=o:s:1 level=one reserve=1m\n"
     "lists prefix=a:l:1 level=all reserve=2%\n"
     "sessions prefix=a:s:1 level=all reserve=20%\n"
     "kept-q prefix=q:l:1 prefix=q:s:1 level=quorum reserve=5%\n"
-    "pages prefix=f1 prefix=f2 level=one max=10%\n" NEAR_ONE "\n" NEAR_ALL " near=700ms\n",
+    "pages prefix=f1 prefix=f2 level=one max=10%\n" NEAR_ONE "\n" NEAR_ALL
+    " near=700ms\n" REFILL_ONE "\n" REFILL_ALL " refill=300ms\n",
 };
 
 static void

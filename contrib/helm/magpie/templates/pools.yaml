@@ -21,6 +21,8 @@ data:
     {{- fail (printf "pools.%s has no prefixes" $name) }}
     {{- else if and $pool.near (eq ($pool.level | default $level) "quorum") }}
     {{- fail (printf "pools.%s cannot have near at the level quorum" $name) }}
+    {{- else if and $pool.refill (eq ($pool.level | default $level) "quorum") }}
+    {{- fail (printf "pools.%s cannot have refill at the level quorum" $name) }}
     {{- else if and $.Values.auth.enabled (concat ($pool.users | default list) ($pool.readers | default list) | has $.Values.auth.username) }}
     {{- fail (printf "pools.%s names auth.username, which needs all rights; put tenants into auth.tenantsSecret" $name) }}
     {{- end }}
@@ -30,7 +32,7 @@ data:
     {{- $_ := set $owners . $name }}
     {{- $line = append $line (print "prefix=" .) }}
     {{- end }}
-    {{- range $option := list "level" "reserve" "max" "near" "users" "readers" }}
+    {{- range $option := list "level" "reserve" "max" "near" "refill" "users" "readers" }}
     {{- with get $pool $option }}{{ $line = append $line (print $option "=" (join "," .)) }}{{ end }}
     {{- end }}
     {{- if toString $pool.reserve | hasSuffix "%" }}

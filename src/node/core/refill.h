@@ -1,0 +1,87 @@
+/*
+ * refill.h - lets one client compute a missing key while the others wait, in pools with refill.
+ *
+ * The key's primary gives the first miss a claim (refill_table.h). A later reader waits until the
+ * write or the claim's deadline, and then reads again. So it gets only what any read would get.
+ * A client of the primary is blocked meanwhile. For a client elsewhere, the primary describes the
+ * claim, and that client's own node or gateway waits (node/forward/refill_read.h).
+ *
+ * The process that has a client decides whether it may wait:
+ * - never for a claim of its own
+ * - for one refill time in all, until its input is answered and new input arrives
+ * - if that input has taken claims, only for older ones. So two multigets never wait for each
+ *   other ("wait-die": Rosenkrantz, Stearns and Lewis, 1978)
+ *
+ * All calls: the worker's thread. Tested in t/unit/node/forward/refill_read.c and
+ * t/cluster/refill.py.
+ */
+#pragma once
+#include "node/core/claim.h"
+#include "node/core/exec_ctx.h"
+
+/* -- the primary ------------------------------------------------------------------------------- */
+
+/*
+ * Handles a read that has missed in that pool, with RPL_MISS in *r. Returns false if it is not to
+ * count as a miss yet. May change the code:
+ * - RPL_NOTHING: the running client is now blocked, and its command must run again
+ * - RPL_CLAIMED: the command was forwarded, and r->claim is for its sender
+ */
+bool refill_miss(struct exec_ctx *x, const struct command *c, const struct pool *pool,
+                 struct reply *r);
+/* Counts a miss that refill_miss() has left out, for a reader that does not wait after all. */
+void refill_count_miss(struct worker *w, struct slice key);
+/* Executes a PEER_AWAIT. Returns false if it is malformed. */
+bool refill_serve(struct client *peer, const struct peer_frame *f, struct slice key);
+
+/* The slow path of refill_stored(). */
+void refill_end_claim(struct worker *w, const struct pools *pools, const struct store_txn *t);
+
+/* Call before a key is unlocked. Ends its claim if it has got a value. */
+static inline void
+refill_stored(struct worker *w, const struct store_txn *t)
+{
+    const struct pools *pools = settings_pools(w->node->settings);
+
+    if (__builtin_expect(pools != NULL && pools->has_refill, 0)) {
+        refill_end_claim(w, pools, t);
+    }
+}
+
+/* -- the client's process ---------------------------------------------------------------------- */
+
+/* What a client's current input has met. */
+struct refill_reader {
+    uint64_t id;    /* in this process */
+    usec_t until;   /* it waits no longer for any claim; 0: not set yet */
+    usec_t claimed; /* when its oldest claim began; 0: it has none */
+};
+
+/* Notes that the client has taken the claim. Returns false if it must give the claim back. */
+bool refill_hold(struct client *d, const struct command *c, const struct reply_claim *claim);
+/* Returns until when the client may wait for the claim of another miss. It may be in the past. */
+usec_t refill_wait_limit(struct client *d, const struct command *c,
+                         const struct reply_claim *claim);
+
+/* True if the client holds a claim that is not younger than one that began then. */
+static inline bool
+refill_has_precedence(const struct client *d, usec_t claimed)
+{
+    return d->refill->claimed != 0 && d->refill->claimed <= claimed;
+}
+
+/* Returns when the claim began, by the clock of its primary. All processes get the same order. */
+static inline usec_t
+refill_claimed_at(const struct reply_claim *claim)
+{
+    return claim_deadline(claim->word) - claim->refill_usec;
+}
+
+/* Call when n bytes have been added to the client's input. */
+static inline void
+refill_on_input(struct client *d, size_t n)
+{
+    if (__builtin_expect(d->refill != NULL, 0) && d->in.rest.len == n && !d->deferred) {
+        d->refill->until = d->refill->claimed = 0;
+    }
+}
