@@ -97,7 +97,7 @@ def computations(gateways, processes, database, key, least):
         return os.path.getsize(database.name)
 
     def forwarded():
-        return sum(one.figure("forwarded") for one in gateways)
+        return sum(one.figure(name) for one in gateways for name in ("forwarded", "coalesced"))
 
     for process in processes:
         tell([process], b"fetch " + key)
@@ -108,7 +108,8 @@ def computations(gateways, processes, database, key, least):
     fcntl.flock(database, fcntl.LOCK_EX)
     before = forwarded()
     tell(processes, b"fetch " + key)
-    wait_until(lambda: forwarded() >= before + len(processes) and queries() >= least)
+    if not wait_until(lambda: forwarded() >= before + len(processes) and queries() >= least):
+        raise TimeoutError("%d reads and %d queries" % (forwarded() - before, queries()))
     fcntl.flock(database, fcntl.LOCK_UN)
     expect(processes, b"page")
     return queries()
