@@ -170,12 +170,14 @@ def peak(starts: list[float]) -> int:
 
 
 async def play(side: Side, turn: int) -> Figures:
-    """One round. All sides get the same random numbers."""
+    """One round. All sides get the same random numbers. The keys are new, because a key that was
+    stored too late has no protection for a while."""
+    prefix = b"%b%d:%d:" % (side.prefix, side.is_redis, turn)
     async with connected(side, CONNECTIONS) as clients:
         expiry, delete = [
-            await lose_hot_key(clients[:CLIENTS], side.prefix + b"hot", by_expiry,
+            await lose_hot_key(clients[:CLIENTS], prefix + b"hot", by_expiry,
                                random.Random(turn)) for by_expiry in (True, False)]
-        flush = await lose_all_keys(clients, side.prefix, random.Random(turn))
+        flush = await lose_all_keys(clients, prefix, random.Random(turn))
     queries = sorted((one.missed, one.key) for one in flush if one.missed)
     firsts = {key: missed for missed, key in reversed(queries)}
     highest = peak([missed for missed, _ in queries])
