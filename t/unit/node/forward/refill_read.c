@@ -293,6 +293,7 @@ Test(refill_read, failover_costs_one_computation)
         m.cut[i][PRIMARY] = m.cut[PRIMARY][i] = true;
     }
     m.dead[PRIMARY] = true;
+    m.place[PRIMARY] = RING_SYNCING;
     mesh_break(&m, GATEWAY, PRIMARY);
     mesh_break(&m, OTHER, PRIMARY);
     mesh_settle(&m);
