@@ -5,6 +5,7 @@ import base64
 import os
 import pathlib
 import sys
+import tempfile
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -154,7 +155,22 @@ def key_prefix_needs_nothing_of_the_nodes():
                     (b"OK\r\n", dict.fromkeys(values), values), "a flush of one prefix")
 
 
+def older_gateway_misses_at_once_in_a_pool_with_refill():
+    with tempfile.NamedTemporaryFile("w") as pools:
+        print("pages prefix=page: refill=800ms near=60s", file=pools, flush=True)
+        for program in OLD.values():
+            with Cluster(1, pools_file=pools.name) as c, c.gateway(program=program) as old:
+                assert poll(lambda g=old: len(write(g, records(b"ready", 30))) == 30)
+                with c.node(0).clock_paused():
+                    tap.is_([server.once(b"get page:1\r\n") for server in (c.node(0), old)],
+                            [b"END\r\n"] * 2, "its read does not wait")
+                store(old, {b"page:1": b"x"})
+                tap.ok(poll(lambda g=old: read(g, [b"page:1"]) == {b"page:1": b"x"} and
+                            g.figure("near_hits") > 0), "it keeps the pool's other options")
+
+
 if __name__ == "__main__":
     program_exists()
     tap.run([file_keeps_its_meaning, saved_pools_stay_in_force,
-             upgrade_keeps_keys_shares_and_rights, key_prefix_needs_nothing_of_the_nodes])
+             upgrade_keeps_keys_shares_and_rights, key_prefix_needs_nothing_of_the_nodes,
+             older_gateway_misses_at_once_in_a_pool_with_refill])

@@ -14,8 +14,8 @@
 /* The keys of ledger_is_near(). */
 #define NEAR_ONE   "near-o prefix=o:r:3 prefix=o:c:3 prefix=o:l:3 prefix=o:s:3 level=one"
 #define NEAR_ALL   "near-a prefix=a:r:3 prefix=a:c:3 prefix=a:l:3 prefix=a:s:3 level=all"
-/* The registers and counters with a number that starts with 2. */
-#define REFILL_ONE "refill-o prefix=o:r:2 prefix=o:c:2 level=one"
+/* The registers and counters with a number that starts with 2, and the keys of stampede_act(). */
+#define REFILL_ONE "refill-o prefix=o:r:2 prefix=o:c:2 prefix=hot: level=one"
 #define REFILL_ALL "refill-a prefix=a:r:2 prefix=a:c:2 level=all"
 
 /* By testbed.rules. The last two reserve enough for the keys of ledger_is_reserved(). */

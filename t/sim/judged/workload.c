@@ -1,16 +1,17 @@
 #include "workload.h"
 #include <stdio.h>
 
-#define TICK         (10 * USEC_PER_MSEC)
-#define STATUS_TICKS 50u
-#define KEY_PAUSE    (3 * USEC_PER_MSEC) /* a version has the time at which a turn began */
-#define PATIENCE     (20 * USEC_PER_SEC) /* for a reply */
-#define SYNC_MAX     (90 * USEC_PER_SEC) /* after a failure has ended */
-#define PAGE_BYTES   24000u
-#define LONG_BYTES   50000u
-#define BACKLOG_MAX  (128u << 10) /* unsent bytes of a filler */
-#define VERB_CHOICES 10u
-#define ROOMY_SHARE  33u /* percent of the memory, for pages; it is then half full */
+#define STAMPEDE_TICKS 40U
+#define TICK           (10 * USEC_PER_MSEC)
+#define STATUS_TICKS   50u
+#define KEY_PAUSE      (3 * USEC_PER_MSEC) /* a version has the time at which a turn began */
+#define PATIENCE       (20 * USEC_PER_SEC) /* for a reply */
+#define SYNC_MAX       (90 * USEC_PER_SEC) /* after a failure has ended */
+#define PAGE_BYTES     24000u
+#define LONG_BYTES     50000u
+#define BACKLOG_MAX    (128u << 10) /* unsent bytes of a filler */
+#define VERB_CHOICES   10u
+#define ROOMY_SHARE    33u /* percent of the memory, for pages; it is then half full */
 
 static const struct {
     uint32_t size;
@@ -84,6 +85,7 @@ doors_update(struct workload *w)
             }
             caller_hang_up(&w->filler[door]);
             caller_hang_up(&w->admin[door]);
+            caller_hang_up(&w->crowd[door]);
         }
         w->runs[door] = h->runs;
         w->is_open[door] =
@@ -194,6 +196,27 @@ filler_write(struct workload *w, struct caller *by, uint32_t size, unsigned ttl)
     caller_fill(by, key, size, ttl);
 }
 
+/* Lets a client at each door read two new keys of a pool with refill. The first is stored in time,
+ * and the second in every other round. The ledger has one call on a key at a time, so it cannot
+ * judge these; they keep reads waiting while the faults happen. */
+static void
+stampede_act(struct workload *w, struct caller *filler)
+{
+    unsigned round = w->ticks / STAMPEDE_TICKS, step = w->ticks % STAMPEDE_TICKS;
+    char text[64];
+
+    for (unsigned door = 0; step == 0 && door < w->doors; door++) {
+        snprintf(text, sizeof text, "get hot:%u:%u hot:%u:%u", round, door % 2, round, !(door % 2));
+        if (w->is_open[door]) {
+            caller_tell(&w->crowd[door], text);
+        }
+    }
+    if (step == 5 || (step == 10 && round % 2 == 0)) {
+        snprintf(text, sizeof text, "hot:%u:%u", round, step == 10);
+        caller_fill(filler, text, 10, 1);
+    }
+}
+
 static void
 patience_check(struct workload *w, struct caller *c, unsigned count)
 {
@@ -240,6 +263,9 @@ workload_on_tick(void *arg)
     if (w->pace != WORKLOAD_RESTS && w->ticks % 2 == 0) {
         near_act(w);
     }
+    if (w->pace > WORKLOAD_IDLES && filler->out.len < BACKLOG_MAX) {
+        stampede_act(w, filler);
+    }
     if (w->pace != WORKLOAD_RESTS && filler->out.len < BACKLOG_MAX && w->ticks % 4 == 0) {
         for (unsigned i = 0; i < 4 * calls[w->pace]; i++) {
             filler_write(w, filler, 10, 1);
@@ -265,6 +291,7 @@ workload_init(struct workload *w, struct testbed *t)
     for (unsigned i = 0; i < w->doors; i++) {
         caller_init(&w->filler[i], &w->config, i);
         caller_init(&w->admin[i], &w->config, i);
+        caller_init(&w->crowd[i], &w->config, i);
     }
     caller_init(&w->auditor, &w->config, w->doors - 1);
     caller_init(&w->flusher, &w->config, 0);

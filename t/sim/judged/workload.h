@@ -24,7 +24,7 @@ struct workload {
     struct rng rng;
     unsigned doors;
     struct caller client[WORKLOAD_DOORS_MAX * WORKLOAD_CLIENTS];
-    struct caller filler[WORKLOAD_DOORS_MAX], admin[WORKLOAD_DOORS_MAX];
+    struct caller filler[WORKLOAD_DOORS_MAX], admin[WORKLOAD_DOORS_MAX], crowd[WORKLOAD_DOORS_MAX];
     struct caller auditor, flusher, stranger;
     usec_t free_at[LEDGER_KEYS];           /* when the next call on that key may begin */
     usec_t touched_at[LEDGER_KEYS];        /* likewise for a touch */
