@@ -77,7 +77,7 @@ exec_touch(struct exec_ctx *x, const struct command *c, struct reply *r)
         }
         r->code = RPL_MISS;
     }
-    replicate_unlock_touched(x, &t, c->exptime < 0);
+    replicate_unlock_touched(x, &t, !t.old && exec_ends_key(w, c));
     exec_count_touch(w, t.found, class_id);
     replica_heat_read(w, c, t.old ? t.hit.size : 0);
     if (c->op == OP_TOUCH) {

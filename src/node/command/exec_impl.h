@@ -98,6 +98,13 @@ exec_touch_expiry(const struct worker *w, const struct command *c)
     return c->protocol != PROTO_RESP || c->has_exptime ? exec_expiry(w, c->exptime) : 0;
 }
 
+/* True if the command's expiry time has passed: it is negative, or a Unix time in the past. */
+static inline bool
+exec_ends_key(const struct worker *w, const struct command *c)
+{
+    return c->exptime != 0 && store_expiry(w->ctx, c->exptime) <= store_seconds(w->ctx);
+}
+
 static inline bool
 exec_has(const struct command *c, char letter)
 {

@@ -167,7 +167,7 @@ get_locked(struct exec_ctx *x, const struct command *c, const struct store_hit *
         r->code = RPL_NO_MEMORY_ITEM;
     }
     class_id = t.old ? t.hit.class_id : 0;
-    replicate_unlock_touched(x, &t, c->exptime < 0);
+    replicate_unlock_touched(x, &t, !t.old && exec_ends_key(w, c));
     replica_heat_read(w, c, found == STORE_HIT && t.old ? t.hit.size : 0);
     if (created) {
         exec_count_gone(w, found);

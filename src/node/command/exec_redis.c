@@ -80,7 +80,7 @@ exec_expire(struct exec_ctx *x, const struct command *c, struct reply *r)
     if (t.old) {
         store_use(&t);
     }
-    replicate_unlock_touched(x, &t, c->exptime < 0);
+    replicate_unlock_touched(x, &t, !t.old && exec_ends_key(w, c));
     if (t.old) {
         replica_heat_read(w, c, t.hit.size);
     }

@@ -33,6 +33,7 @@ struct draft {
     bool exists;
     enum { DRAFT_UNCHANGED, DRAFT_TOUCHED, DRAFT_WRITTEN } change;
     bool lacks_memory;
+    bool ends_key;       /* a step would have removed the key, had it been there */
     bool has_missed;     /* a GET has not found the key in the store */
     uint32_t stored_len; /* of the value before the first step */
 };
@@ -224,6 +225,7 @@ step_delete(struct draft *d, const struct command *step)
     } else {
         reply_add(d, step, &(struct reply){ .code = deletes ? RPL_DELETED : RPL_NOT_FOUND });
     }
+    d->ends_key = true;
     if (deletes) {
         draft_remove(d);
     }
@@ -242,6 +244,7 @@ step_expire(struct draft *d, const struct command *step)
     } else {
         reply_add(d, step, &(struct reply){ .code = expires_key ? RPL_TOUCHED : RPL_NOT_FOUND });
     }
+    d->ends_key |= exec_ends_key(d->x->worker, step);
     if (expires_key) {
         draft_expire(d, expires);
     }
@@ -491,7 +494,7 @@ transaction_run(struct exec_ctx *x, const struct command *c, struct slice text, 
     if (c->op == OP_INSPECT || code != RPL_HIT) {
         store_unlock(&t);
     } else if (d.change == DRAFT_TOUCHED || !t.changed) {
-        replicate_unlock_touched(x, &t, false);
+        replicate_unlock_touched(x, &t, d.ends_key);
     } else {
         replicate_unlock(x, &t);
     }
