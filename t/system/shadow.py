@@ -17,6 +17,7 @@ import tap  # noqa: E402
 import tenant_gateways  # noqa: E402
 from captures import COOKED, COOKED2, ETHERNET, Flow, pcap, pcapng, records  # noqa: E402
 from cluster import CTL, Cluster  # noqa: E402
+from fake_servers import Fake  # noqa: E402
 from logins import MEMCACHED, login, user_file  # noqa: E402
 from packets import packet  # noqa: E402
 from server import DEADLINE, PROGRAM, Server, program_exists, wait_until  # noqa: E402
@@ -251,6 +252,39 @@ def tenant_works_as_the_target():
                     name + ": both items were stored")
 
 
+def dead_node_is_seen_through_a_tenants_gateway():
+    with tenant_gateways.cluster(3) as (_, c), c.gateway(
+            "--cluster-keys=" + tenant_gateways.derive("shop")) as gateway:
+        c.agree()
+        assert tenant_gateways.stores(gateway)
+        assert wait_until(lambda: gateway.ctl("sync-status")[0] == DONE)
+        with live(gateway, "--json") as process:
+            process.stdin.write(records(Flow(40000).whole(text_set(b"shop:a"))))
+            assert wait_until(lambda: has(gateway, b"shop:a"))
+            assert wait_until(lambda: any(node.once(b"stats apps\r\n").count(b"STAT errors 1\r\n")
+                                          for node in c.running()))
+            c.kill(2)
+            verdict = json.loads(process.communicate(timeout=2 * DEADLINE)[0])
+        tap.is_((process.returncode, verdict["nodes"], verdict["lost_nodes"], verdict["errors"]),
+                (NO, 2, 1, 0), "it counts, and the refused check does not", verdict)
+
+
+def node_that_cannot_be_asked_is_unknown():
+    def answer(line):
+        if line == b"quit\r\n":
+            raise ConnectionResetError
+        if line.startswith(b"mg "):
+            return b"EN\r\n"
+        return members if line == b"stats cluster\r\n" else b"END\r\n"
+
+    with Fake(lambda _: b"CLIENT_ERROR unauthenticated\r\n") as node, Fake(answer) as gateway:
+        members = (b"STAT gateway yes\r\nSTAT 1:client 127.0.0.1:%d\r\nSTAT 1:state alive\r\n"
+                   b"STAT 1:acts yes\r\nEND\r\n" % node.port)
+        code, verdict, said = shadow(gateway, pcap(Flow(40000).whole(b"get a\r\n")))
+        tap.is_((code, verdict.get("commands"), verdict.get("unknown_nodes")), (NO, 1, 1),
+                "the verdict is not healthy", said)
+
+
 def captured_login_is_not_stored():
     with Server() as s:
         packets = Flow(40000).whole(login() + text_set(b"later", b"two words"))
@@ -280,6 +314,7 @@ def main():
              frozen_target_does_not_block_the_pipe, dead_target_has_unknown_figures,
              dead_or_restarted_node_is_in_the_verdict, takeover_ends_a_running_replay,
              limit_of_open_files_only_rises, tenant_works_as_the_target,
+             dead_node_is_seen_through_a_tenants_gateway, node_that_cannot_be_asked_is_unknown,
              captured_login_is_not_stored, server_does_not_link_libpcap])
 
 

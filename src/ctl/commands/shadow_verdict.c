@@ -8,7 +8,7 @@
 #define UPTIME_SLACK 3 /* seconds, for rounding and slow replies */
 
 struct figures {
-    double errors, unanswered, p50_us, p99_us, mib, items, nodes, lost_nodes;
+    double errors, unanswered, p50_us, p99_us, mib, items, nodes, lost_nodes, unknown_nodes;
 };
 
 err_t
@@ -22,7 +22,8 @@ shadow_verdict_sample(struct subcommand_call *c, struct shadow_sample *ret, stru
     ret->nodes.cluster = stat_query_of(&ret->cluster);
     ret->nodes.skips = member_poll_is_idle;
     ret->nodes.commands = "stats,stats apps";
-    return e ? e : member_poll_run_for_keys(&ret->nodes, d);
+    e = e ? e : member_poll_run(&ret->nodes, d);
+    return e ? e : member_poll_check_asked(&ret->nodes, d);
 }
 
 void
@@ -37,6 +38,20 @@ static double
 number(const struct buf *rows, const char *name)
 {
     return stat_rows_number(stat_query_of(rows), name);
+}
+
+/* A gateway reports its errors to the nodes later, so each process counts only its own. */
+static double
+errors_between(const struct buf *before, const struct buf *now)
+{
+    return fmax(0, number(now, "own_errors") - number(before, "own_errors"));
+}
+
+/* False if the node could not be asked, or runs a release before 0.5.0. */
+static bool
+has_told(const struct member_reply *r)
+{
+    return stat_rows_find(stat_query_of(&r->first), "own_errors").len > 0;
 }
 
 /* Returns the later reply of the same process, or NULL if the node has died or restarted. */
@@ -65,9 +80,11 @@ figures_between(const struct shadow_sample *before, const struct shadow_sample *
         const struct member_reply *old = &before->nodes.reply[i];
         const struct member_reply *r = survivor_find(old, &now->nodes);
 
-        if (r) {
-            f.errors += fmax(0, number(&r->first, "errors") - number(&old->first, "errors"));
-        } else if (old->first.len > 0) {
+        if (!has_told(old)) {
+            f.unknown_nodes += !old->is_skipped;
+        } else if (r) {
+            f.errors += errors_between(&old->first, &r->first);
+        } else {
             f.lost_nodes++;
         }
     }
@@ -78,8 +95,9 @@ figures_between(const struct shadow_sample *before, const struct shadow_sample *
         f.mib += number(rows, "bytes") / (1 << 20);
         f.nodes += rows->len > 0;
     }
-    /* The nodes learn a gateway's errors late, so its own count can be higher. */
-    f.errors = fmax(f.errors, number(&now->apps, "errors") - number(&before->apps, "errors"));
+    if (stat_rows_says(stat_query_of(&now->cluster), "gateway", "yes")) {
+        f.errors += errors_between(&before->apps, &now->apps);
+    }
     f.unanswered = fmax(0, number(&now->apps, "unanswered") - number(&before->apps, "unanswered"));
     stat_sample_add_latency(&from, stat_query_of(&before->apps), SLICE(""));
     stat_sample_add_latency(&to, stat_query_of(&now->apps), SLICE(""));
@@ -95,7 +113,7 @@ text_print(const struct shadow_counts *n, const struct figures *f)
     printf("skipped      %.1f %%: %llu bytes not sent, %llu lost or unreadable\n",
            n->skipped_percent, n->unsent_bytes, n->lost_bytes);
     if (isnan(f->errors)) {
-        printf("errors       unknown, because the target does not answer\n");
+        printf("errors       unknown, because the target or its nodes do not answer\n");
         return;
     }
     printf("errors       %.0f; %.0f commands unanswered, %llu connections failed\n", f->errors,
@@ -104,6 +122,10 @@ text_print(const struct shadow_counts *n, const struct figures *f)
     printf("memory       %.1f MiB in %.0f items on %.0f nodes\n", f->mib, f->items, f->nodes);
     if (f->lost_nodes > 0) {
         printf("nodes lost   %.0f died or restarted; their errors are missing\n", f->lost_nodes);
+    }
+    if (f->unknown_nodes > 0) {
+        printf("unknown      %.0f nodes could not be asked; they may have had errors, or died\n",
+               f->unknown_nodes);
     }
 }
 
@@ -126,6 +148,7 @@ json_print(const struct shadow_counts *n, const struct figures *f, struct err_de
     json_put_real(&out.json, "items", f->items, 0);
     json_put_real(&out.json, "nodes", f->nodes, 0);
     json_put_real(&out.json, "lost_nodes", f->lost_nodes, 0);
+    json_put_real(&out.json, "unknown_nodes", f->unknown_nodes, 0);
     return output_end(&out, d);
 }
 
@@ -133,7 +156,7 @@ err_t
 shadow_verdict_print(struct subcommand_call *c, const struct shadow_sample *before,
                      const struct shadow_counts *n, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct figures f = { NAN, NAN, NAN, NAN, NAN, NAN, NAN, NAN }; /* null in JSON */
+    struct figures f = { NAN, NAN, NAN, NAN, NAN, NAN, NAN, NAN, NAN }; /* null in JSON */
     struct shadow_sample now = { 0 };
     err_t e = text_client_reopen(&c->link, d), printed = ERR_OK;
 
@@ -147,8 +170,8 @@ shadow_verdict_print(struct subcommand_call *c, const struct shadow_sample *befo
     } else {
         text_print(n, &f);
     }
-    bool has_trouble =
-        f.errors > 0 || f.unanswered > 0 || f.lost_nodes > 0 || n->failed_connections;
+    bool has_trouble = f.errors > 0 || f.unanswered > 0 || f.lost_nodes > 0 ||
+                       f.unknown_nodes > 0 || n->failed_connections;
 
     *ret = has_trouble || n->commands == 0 ? SUBCOMMAND_NO : SUBCOMMAND_OK;
     return e ? e : printed;

@@ -22,8 +22,9 @@ struct shadow_counts {
 MUST_CHECK err_t shadow_verdict_sample(struct subcommand_call *c, struct shadow_sample *ret,
                                        struct err_detail *d);
 void shadow_verdict_sample_fini(struct shadow_sample *s);
-/* Reconnects, samples again and prints. *ret is SUBCOMMAND_NO after errors, with a lost node, or
- * without commands. If the target does not answer, prints its figures as unknown, and fails. */
+/* Reconnects, samples again and prints. *ret is SUBCOMMAND_NO after errors, with a node that is
+ * lost or cannot be asked, or without commands. If the target does not answer, prints its figures
+ * as unknown, and fails. */
 MUST_CHECK err_t shadow_verdict_print(struct subcommand_call *c, const struct shadow_sample *before,
                                       const struct shadow_counts *n, enum subcommand_exit *ret,
                                       struct err_detail *d);

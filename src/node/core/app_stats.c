@@ -68,6 +68,19 @@ total_raise(struct app_stats *a, struct app_counts *total)
     spin_unlock(&a->lock);
 }
 
+uint64_t
+app_stats_own_errors(const struct node *n)
+{
+    uint64_t sum = 0;
+
+    for (unsigned i = 0; i < n->worker_count; i++) {
+        const struct worker *w = n->workers[i];
+
+        sum += (uint64_t)metric_get(&w->metrics, M_SESSION_ERRORS) + w->deferred_errors;
+    }
+    return sum;
+}
+
 void
 app_stats_total(const struct node *n, struct app_counts *ret)
 {
@@ -76,6 +89,7 @@ app_stats_total(const struct node *n, struct app_counts *ret)
     spin_lock(&n->apps->lock);
     *ret = n->apps->of_gateways;
     spin_unlock(&n->apps->lock);
+    ret->value[APP_ERRORS] += app_stats_own_errors(n);
     ret->value[APP_REJECTED] += (uint64_t)metric_get(&n->shared, M_REJECTED_CONNS);
     for (unsigned i = 0; i < n->worker_count; i++) {
         const struct metrics *m = &n->workers[i]->metrics;
@@ -86,8 +100,6 @@ app_stats_total(const struct node *n, struct app_counts *ret)
         }
         counts_add_latency(ret, &l->waited);
         counts_add_latency(&indirect, &l->indirect);
-        ret->value[APP_ERRORS] +=
-            (uint64_t)metric_get(m, M_SESSION_ERRORS) + n->workers[i]->deferred_errors;
         ret->value[APP_UNANSWERED] +=
             (uint64_t)(metric_get(m, M_FORWARD_MISSES) + metric_get(m, M_FORWARD_ERRORS));
     }

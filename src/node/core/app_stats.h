@@ -30,6 +30,8 @@ void app_stats_add_slow(struct app_stats *a, const struct app_slow *slow);
 void app_stats_set_clients(struct app_stats *a, const struct app_clients *clients);
 void app_stats_set_findings(struct app_stats *a, const struct app_findings *findings);
 
+/* Returns the error replies since the start, without those that gateways have reported. */
+uint64_t app_stats_own_errors(const struct node *n);
 /* Gets the counts since the start, with those that gateways have reported. */
 void app_stats_total(const struct node *n, struct app_counts *ret);
 /* Call every five seconds with the total. Gets its growth since the last call. */
