@@ -24,17 +24,10 @@ key_log_fini(struct key_log *l)
 void
 key_log_print(const struct key_log *l)
 {
-    static const char *const word[] = { "sees",
-                                        "misses",
-                                        "stores",
-                                        "counts",
-                                        "deletes",
-                                        "evicts",
-                                        "voids",
-                                        "sees no owner",
-                                        "doubts",
-                                        "finds it too old",
-                                        "passes its version on" };
+    static const char *const word[] = { "sees",   "misses",           "stores",
+                                        "counts", "deletes",          "evicts",
+                                        "voids",  "clears",           "sees no owner",
+                                        "doubts", "finds it too old", "passes its version on" };
 
     fprintf(stderr, "what the nodes did with it:\n");
     for (const struct key_event *e = l->event; e < l->event + l->count; e++) {

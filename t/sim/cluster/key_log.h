@@ -17,6 +17,7 @@ enum key_event_kind {
     KEY_DELETED,     /* likewise, a delete */
     KEY_EVICTED,     /* a node removed or declined the record for lack of memory */
     KEY_VOIDED,      /* a write that missed left a tombstone, while no node had a value */
+    KEY_CLEARED,     /* a write that missed sent a delete, while another node may have a value */
     KEY_ORPHANED,    /* a serving node saw no serving owner */
     KEY_DOUBTED,     /* a node refused the record because a filter of removed keys matched */
     KEY_TOO_OLD,     /* likewise, because it was below a floor */

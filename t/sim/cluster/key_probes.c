@@ -193,28 +193,29 @@ key_is_stored(struct slice key)
 
 __typeof__(replicate_miss) __real_replicate_miss, __wrap_replicate_miss;
 
-/* A write that misses deletes the key. If no node has a value of a quorum key, that can only
- * outrank a later write by a slower clock. */
+/* A write that misses may delete the key, which takes a version. If no node has a value of a
+ * quorum key, that can only outrank a later write by a slower clock. */
 void
 __wrap_replicate_miss(struct exec_ctx *x, struct store_txn *t)
 {
     struct worker *w = x->worker;
     struct slice key = t->key;
     const struct host *h = host_of_store(w->ctx, key);
+    uint64_t before = w->ctx->clock;
     enum key_event_kind kind = KEY_VOIDED;
 
     __real_replicate_miss(x, t);
-    if (!h) {
+    if (!h || w->ctx->clock == before) {
         return;
     }
     if (write_level_of_key(w->node->settings, key) != WRITE_LEVEL_QUORUM || key_is_stored(key)) {
-        kind = KEY_EVICTED;
+        kind = KEY_CLEARED;
     }
     key_log_add(&run_current->history.key[key_number(key)].log,
                 &(struct key_event){ .kind = kind,
                                      .at = run_current->world.now,
                                      .host = h->index,
-                                     .version = store_last_version(w->ctx) });
+                                     .version = w->ctx->clock });
 }
 
 static void

@@ -132,7 +132,8 @@ write_may_be_unseen(const struct selection *s, const struct operation *w)
         spare -= o->done == DONE_OK && o->kind >= REQ_SET && o->executed == 0 &&
                  op_event_kind(o) == op_event_kind(w) && o->began >= w->began;
     }
-    return !w->is_numbered && spare > 0;
+    /* A primary answers a late retry of a delete with one of its own: retry_invalidate(). */
+    return (!w->is_numbered || w->kind == REQ_DELETE) && spare > 0;
 }
 
 /* Adds a write whose reply does not count. One that no failover undid took effect at once. */

@@ -308,7 +308,8 @@ op_is_outdated(const struct history *h, const struct operation *o)
             return true;
         }
     }
-    return exempts(EXEMPT_LAST_INVALIDATED, key_log_has(l, KEY_INVALIDATED, version + 1)) ||
+    return exempts(EXEMPT_LAST_CLEARED, key_log_has(l, KEY_CLEARED, version + 1)) ||
+           exempts(EXEMPT_LAST_INVALIDATED, key_log_has(l, KEY_INVALIDATED, version + 1)) ||
            exempts(EXEMPT_LAST_NEWER_EVICTED, key_log_was_evicted(l, version + 1, 0, o->began));
 }
 
@@ -362,7 +363,7 @@ op_is_like_a_removal(const struct history *h, const struct operation *o)
 {
     const struct key_log *l = &h->key[o->key].log;
     bool was_removed = key_log_has(l, KEY_EVICTED, 0) || key_log_has(l, KEY_DELETED, 0) ||
-                       key_log_has(l, KEY_INVALIDATED, 0);
+                       key_log_has(l, KEY_CLEARED, 0) || key_log_has(l, KEY_INVALIDATED, 0);
 
     for (uint32_t i = h->key_first[o->key]; i; i = h->key_next[i]) {
         was_removed |= h->op[i].ttl > 0;
