@@ -36,6 +36,15 @@ enum store_standing {
     STORE_MOVED,   /* this node is to be its primary; `frequency` reads count as its own */
 };
 
+/* How a record from outside the cluster is merged. It may have any age, and is STORE_OLDER if the
+ * store knows that a newer one was removed. */
+enum store_import {
+    STORE_NO_IMPORT,
+    STORE_IMPORT_TRUSTED,  /* doubts do not count */
+    STORE_IMPORT_CHECKED,  /* STORE_PURGED if the store cannot rule out such a removal */
+    STORE_IMPORT_DOUBTFUL, /* the same, and the caller knows that it cannot */
+};
+
 struct store_record {
     struct slice key;
     struct slice value; /* empty for a tombstone; ptr is NULL with `pinned` */
@@ -63,6 +72,7 @@ struct store_record {
     /* Its primary is of a release that takes no touch from an offer, so an unverified record of the
      * same version gives way. */
     bool outranks_touches;
+    uint8_t import; /* enum store_import */
     /* Ignored by store_merge(). */
     uint32_t accessed; /* store seconds of the last access */
     uint32_t size;     /* bytes of header, key and value */
@@ -116,11 +126,8 @@ enum store_merged store_merge(struct store_ctx *c, struct store_record *record);
  */
 enum store_merged store_merge_lock(struct store_ctx *c, struct store_record *record,
                                    struct store_txn *t);
-/* Merges a record from outside the cluster, of any age, into the locked key. It is STORE_PURGED if
- * a newer one was removed. needs_proof: also if the store cannot rule that out. */
-enum store_merged store_import(struct store_txn *t, struct store_record *record, bool needs_proof);
 /* Notes that some keys have had no owner, so that no node may know of their earlier removals. The
- * note travels with those of store_read_removals(), and matters only to store_import(). */
+ * note travels with those of store_read_removals(), and matters only to imported records. */
 void store_note_lost_removals(struct store *s, usec_t now);
 
 /* Removes the key's item or tombstone from this node if its version is at most newest. Leaves

@@ -24,7 +24,8 @@ NEVER = "--move", "echo THE MOVE HAS RUN"
 # Each leaves its client thinking that the key is absent.
 REMOVALS = (b"delete %s\r\n", b"incr %s 1\r\n", b"replace %s 0 0 1\r\n2\r\n", b"touch %s -1\r\n",
             b"append %s 0 0 1\r\n2\r\n", b"cas %s 0 0 1 7\r\n2\r\n", b"md %s I\r\n", b"ma %s\r\n",
-            b"gat -1 %s\r\n")
+            b"gat -1 %s\r\n", b"touch %s 1000000000\r\n", b"gat 1000000000 %s\r\n",
+            b"mg %s T1000000000\r\n")
 
 
 def is_refused(result, text, name, status=FAILED):
@@ -72,6 +73,28 @@ def interrupted_run_resumes(gateway, old):
     status, _, said = takeover(gateway, old, "--resume", *NEVER)
     tap.ok(status == DONE and "THE MOVE" not in said, "it resumes without a second move", said)
     tap.is_(read(gateway, values), {**values, **deleted}, "deletes in between stay")
+
+
+def unfinished_move_resumes_only_without_writes(gateway, old):
+    for end in "false", "kill -9 $PPID":
+        gateway.ctl("flush")
+        takeover(gateway, old, "--move", sends(gateway, b"set key 0 0 1\r\n1\r\n") + "; " + end)
+        write(old, {b"key": b"2"})
+        is_refused(takeover(gateway, old, "--resume", *NEVER), "two caches", end, SPLIT)
+    write(gateway, {b"key": None})
+    gateway.ctl("set", "magpie:takeover", "")
+    tap.is_(takeover(gateway, old, "--move", "true")[0], DONE, "the operator overrides that")
+
+
+def idle_client_is_named(gateway, old):
+    with tempfile.TemporaryDirectory() as folder, \
+            Server("-s", folder + "/s", program=MEMCACHED, tcp=False, unix=folder + "/s") as local:
+        for server, name in (old, "from tcp:127.0.0.1:"), (local, "from unix:"):
+            with server.conn() as idle:
+                idle.set(b"key", b"1")
+                is_refused(takeover(gateway, server, "--move", "true"), name, name, SPLIT)
+            result = takeover(gateway, server, "--resume")
+            tap.is_(result[0], DONE, "it ends well once that client is gone", result)
 
 
 def slips_are_refused_before_the_move(gateway, old):
@@ -138,7 +161,8 @@ def main():
     with Cluster(3, "-t", "2") as c, c.gateway() as gateway:
         c.rest()
         for test in (changes_win_over_the_copy, client_that_stays_ends_the_run,
-                     interrupted_run_resumes, slips_are_refused_before_the_move,
+                     interrupted_run_resumes, unfinished_move_resumes_only_without_writes,
+                     idle_client_is_named, slips_are_refused_before_the_move,
                      recent_keys_come_first, other_copies_warn):
             if tap.is_wanted(test):
                 tap.is_(gateway.ctl("flush")[0], DONE, "flush")

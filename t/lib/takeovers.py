@@ -10,9 +10,9 @@ DONE, SPLIT, USAGE, FAILED = range(4)
 
 
 def words(gateway, old, *options):
-    """The command line; both servers are on loopback."""
+    """The command line; both servers are on this machine."""
     return [CTL, "--timeout", "%d" % DEADLINE, "-s", "127.0.0.1:%d" % gateway.port, "takeover",
-            "127.0.0.1:%d" % old.port, *options]
+            getattr(old, "unix", None) or "127.0.0.1:%d" % old.port, *options]
 
 
 def takeover(gateway, old, *options):

@@ -32,8 +32,8 @@ def store(conn, keys, value):
 def restore(node, path):
     """What magpiectl says that it did."""
     done = subprocess.run([CTL, "-s", "127.0.0.1:%d" % node.port, "restore", path, "--json"],
-                          check=False, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-    tap.is_(done.returncode, 0, "magpiectl restore", done.stdout)
+                          check=False, text=True, capture_output=True)
+    tap.is_(done.returncode, 0, "magpiectl restore", done.stderr)
     return json.loads(done.stdout)
 
 

@@ -6,15 +6,17 @@ Arguments name the scenarios to run.
 
 import os
 import shutil
+import signal
 import sys
 import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import resp  # noqa: E402
 import tap  # noqa: E402
 import tenant_gateways  # noqa: E402
-from cluster import option  # noqa: E402
+from cluster import Cluster, option  # noqa: E402
 from machines import Machines, read, records, run, store, write  # noqa: E402
 from server import Server  # noqa: E402
 from takeovers import DONE, FAILED, begun, sends, takeover, words  # noqa: E402
@@ -127,6 +129,19 @@ def missed_touch_spares_an_absent_copy():
         c.expect(sessions, "all sessions are back")
 
 
+def missed_removals_of_redis_refuse_copies():
+    removals = ("EXPIREAT @ 1000000000", "GETEX @ EXAT 1000000000", "MULTI;GET @;DEL @;EXEC",
+                "MULTI;GET @;EXPIRE @ -1;EXEC", "GETDEL @")
+    with Cluster(1, resp.PORT) as c, resp.connect(resp.port_of(c.node(0))) as conn:
+        c.rest()
+        version = version_now(c.node(0))
+        for i, lines in enumerate((*removals, "MULTI;GET @;EXPIRE @ 900;EXEC")):
+            for line in lines.replace("@", "key%d" % i).split(";"):
+                resp.ask(conn, *line.split())
+        keys = [b"key%d" % i for i in range(len(removals) + 1)]
+        tap.is_(offered(c.node(0), keys, version), keys[-1:], "only a later expiry spares the key")
+
+
 def flush_during_the_copy():
     with Machines(3, tombstone_life="1h") as c, Server(program=MEMCACHED) as old:
         c.synced()
@@ -145,6 +160,45 @@ def small_cluster_fails_the_run():
         status, counts, said = takeover(c.node(0), old, "--move", "true")
         tap.ok(status == FAILED and counts["failed"] > 150 and "memory" in said,
                "evicted copies count as failed", (status, counts, said))
+
+
+def lost_node_fails_the_run():
+    """The node is lost during the copy, with its copies and its notes."""
+    values = records(b"key", 3000, b"x" * 100)
+    with Machines(3, replicas=1, tombstone_life="1h") as c, Server(program=MEMCACHED) as old:
+        c.synced()
+        write(old, values)
+        entry = c.node(0)
+        process = begun(words(entry, old, "--move", "true", "--rate", "100k"))
+        c.until(lambda: c.stat("curr_items") > 500, "some copies have arrived")
+        process.send_signal(signal.SIGSTOP)
+        lost = 2 if any(b"takeover" in key for key in c.node(1).held()) else 1
+        c.kill(lost)
+        c.restart(lost)
+        c.synced()
+        process.send_signal(signal.SIGCONT)
+        said = process.communicate()[0]
+        missing = list(read(entry, values).values()).count(None)
+        tap.ok(process.returncode == FAILED and "changed      0," in said and
+               "failed       %d\n" % missing in said, "lost keys have failed", (missing, said))
+        changed = store(entry, records(b"key", 100, b"new"))
+        status, counts, said = takeover(entry, old, "--resume")
+        missing = list(read(entry, values).values()).count(None)
+        tap.is_((status, counts["failed"], counts["changed"]), (FAILED, missing, 3000 - missing),
+                "--resume tells them from changed keys", said)
+        tap.is_(read(entry, changed), changed, "which stay")
+
+
+def deleted_copies_have_not_failed():
+    values = records(b"key", 1000, b"x" * 100)
+    with Machines(3, tombstone_life="1h") as c, Server(program=MEMCACHED) as old:
+        c.synced()
+        write(old, values)
+        process = begun(words(c.node(0), old, "--move", "true", "--rate", "50k"))
+        c.until(lambda: c.stat("curr_items") > 500, "some copies have arrived")
+        store(c.node(0), dict.fromkeys(values))
+        said = process.communicate()[0]
+        tap.is_(process.returncode, DONE, "it ends well", said)
 
 
 def clock_of_one_node_is_ahead():
@@ -177,6 +231,8 @@ def tenant_takes_over_beside_others():
 
 run([deletes_outlast_their_tombstones, notes_outlast_a_crash, lost_notes_refuse_copies,
      loss_of_notes_reaches_other_nodes, missed_touch_spares_an_absent_copy,
+     missed_removals_of_redis_refuse_copies,
+     lost_node_fails_the_run, deleted_copies_have_not_failed,
      small_cluster_fails_the_run, flush_during_the_copy,
      clock_of_one_node_is_ahead, tenant_takes_over_beside_others],
     sys.argv[1:])

@@ -8,6 +8,7 @@ import sys
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import backups  # noqa: E402
 import tap  # noqa: E402
 from datadirs import Folder, meta, start  # noqa: E402
 from server import exits, program_exists  # noqa: E402
@@ -27,8 +28,9 @@ def set_aside_files_can_be_restored():
             tap.ok(there[0]["bytes"] > 900000 and there[0]["time"].startswith("20"),
                    "its size and date", there)
             c.set(b"changed", b"new")
-            code, text = ctl(s, "restore", there[0]["folder"], "--json")
-            tap.is_((code, json.loads(text)["copied"]), (0, 3004), "it is brought back", text)
+            code, counts, said = backups.ctl(s, "restore", there[0]["folder"])
+            tap.is_((code, counts["copied"]), (0, 3004), "it is brought back", said)
+            tap.ok("may be back" in said, "with a warning of deleted keys, also with --json", said)
             for key, (value, flags, cas, ttl) in want.items():
                 got = meta(c, key)
                 tap.is_(got and got[:3], (value, flags, cas), key.decode())

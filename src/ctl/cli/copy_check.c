@@ -67,7 +67,7 @@ outcome_of(struct copy_check *k, const struct text_client *to, struct slice line
     if (slice_is(line, "HD") || slice_is(line, "STORED")) {
         return OUTCOME_STORED;
     }
-    if (slice_is(line, "NS") || slice_is(line, "NOT_STORED")) {
+    if (slice_is_listed(line, "NS NF NOT_STORED", ' ')) {
         return OUTCOME_REFUSED;
     }
     if (k->complaint.text[0] == '\0') {
@@ -122,7 +122,19 @@ copy_check_settle(struct copy_check *k, struct text_client *to, struct copy_prog
 
 /* -- the second look --------------------------------------------------------------------------- */
 
-/* Reads the next keys into lookups, and their entries into `asked`. "me" changes nothing. */
+/* Neither command stores anything. The clients of a takeover delete keys, so it offers an expired
+ * copy: NS means that the cluster has the key or knows of a change, and NF that the key is lost. */
+static bool
+lookup_write(const struct copy_check *k, const struct keylist_key *key, struct buf *out)
+{
+    const char *flag = keylist_key_flag(key);
+
+    return k->version == 0 ? buf_printf(out, "me %.*s%s\r\n", (int)key->len, key->text, flag)
+                           : buf_printf(out, "ms %.*s 0%s T-1 MV E%llu\r\n\r\n", (int)key->len,
+                                        key->text, flag, (unsigned long long)k->version);
+}
+
+/* Reads the next keys into lookups, and their entries into `asked`. */
 static err_t
 lookups_write(struct copy_check *k, struct buf *lookups, struct buf *asked, struct err_detail *d)
 {
@@ -137,8 +149,7 @@ lookups_write(struct copy_check *k, struct buf *lookups, struct buf *asked, stru
         key.len = s.len;
         key.form = s.form;
         if (s.outcome != OUTCOME_ERROR &&
-            !(buf_printf(lookups, "me %.*s%s\r\n", (int)s.len, key.text, keylist_key_flag(&key)) &&
-              buf_add(asked, &s, sizeof s))) {
+            !(lookup_write(k, &key, lookups) && buf_add(asked, &s, sizeof s))) {
             return err_set(d, ERR_NOMEM, "out of memory for requests");
         }
     }
@@ -146,8 +157,8 @@ lookups_write(struct copy_check *k, struct buf *lookups, struct buf *asked, stru
 }
 
 static err_t
-lookups_read(struct text_client *to, const struct buf *asked, struct missing *m,
-             struct err_detail *d)
+lookups_read(const struct copy_check *k, struct text_client *to, const struct buf *asked,
+             struct missing *m, struct err_detail *d)
 {
     struct slice line;
     struct sent s;
@@ -159,14 +170,33 @@ lookups_read(struct text_client *to, const struct buf *asked, struct missing *m,
             return e;
         }
         memcpy(&s, asked->ptr + at, sizeof s);
-        if (slice_is(line, "EN")) {
+        if (k->version != 0 ? !slice_is(line, "NS") : slice_is(line, "EN")) {
             m->count[s.outcome == OUTCOME_REFUSED] +=
                 s.expires == 0 || s.expires > seconds_now() + EXPIRY_SLACK;
-        } else {
+        } else if (k->version == 0) {
             m->unknown += !slice_is(server_request_word(line, 0), "ME");
         }
     }
     return ERR_OK;
+}
+
+/* No client has removed these keys, as far as the cluster knows. */
+static void
+lost_judge(struct copy_check *k, const struct missing *m, struct copy_progress *t)
+{
+    uint64_t stored = m->count[OUTCOME_STORED], refused = m->count[OUTCOME_REFUSED];
+    bool is_failure = stored + refused > (t->copied + t->present) / STORED_SHARE;
+
+    t->copied -= stored;
+    t->present -= refused;
+    *(is_failure ? &t->failed : &t->gone) += stored + refused;
+    if (is_failure) {
+        (void)err_set(&k->complaint, ERR_NOMEM,
+                      "the cluster has lost %llu copies, and refused %llu without knowing of a "
+                      "change; these keys only miss; it lacks memory, has lost a node, or "
+                      "tombstone_life is too short",
+                      (unsigned long long)stored, (unsigned long long)refused);
+    }
 }
 
 static void
@@ -177,10 +207,6 @@ missing_judge(struct copy_check *k, const struct text_client *to, const struct m
     bool is_evicted = stored > t->copied / STORED_SHARE;
     bool is_flushed = refused > (t->copied + t->present) / REFUSED_SHARE;
 
-    if (k->is_takeover) { /* the clients may have deleted any number of keys */
-        t->evicted = stored;
-        return;
-    }
     t->copied -= stored;
     t->present -= refused;
     t->evicted += stored + (is_flushed ? 0 : refused);
@@ -213,9 +239,11 @@ copy_check_run(struct copy_check *k, struct text_client *to, struct copy_progres
 
     while (!e && !(e = lookups_write(k, &lookups, &asked, d)) && asked.len > 0) {
         e = text_client_send(to, slice_of(lookups.ptr, lookups.len), d);
-        e = e ? e : lookups_read(to, &asked, &m, d);
+        e = e ? e : lookups_read(k, to, &asked, &m, d);
     }
-    if (!e) {
+    if (!e && k->version != 0) {
+        lost_judge(k, &m, tally);
+    } else if (!e) {
         missing_judge(k, to, &m, tally);
     }
     buf_free(&lookups);

@@ -17,7 +17,7 @@ struct copy_check {
     FILE *file;                  /* keys that the target has stored or refused */
     struct buf batch;            /* keys that it has not answered yet */
     unsigned too_large;          /* further items of the batch, which were not sent */
-    bool is_takeover;            /* clients use the target, and doubtful copies must be refused */
+    uint64_t version;            /* of all copies of a takeover; otherwise 0 */
     struct err_detail complaint; /* the first error for a single item */
 };
 
@@ -36,7 +36,7 @@ MUST_CHECK err_t copy_check_settle(struct copy_check *k, struct text_client *to,
 /*
  * Looks up all settled keys that have not expired. Missing ones no longer count as copied or
  * present. A few count as gone, because clients delete keys meanwhile; many count as failed.
- * A takeover only gets the missing ones that were stored, in tally->evicted.
+ * In a takeover, a key that clients have changed or deleted is not missing.
  * After an error, *tally is unchanged and the call may be repeated.
  */
 MUST_CHECK err_t copy_check_run(struct copy_check *k, struct text_client *to,

@@ -62,7 +62,7 @@ item_copy(struct copy_run *w, const struct keylist_key *key, struct err_detail *
     }
     bool wanted = answer == COPY_SOURCE_ITEM && (item.ttl < 0 || item.ttl >= TTL_MIN);
 
-    item.version = w->version;
+    item.version = w->target.check.version;
     t->failed += answer == COPY_SOURCE_ERROR;
     t->gone += answer != COPY_SOURCE_ERROR && !wanted;
     t->bytes += wanted ? item.size : 0;
@@ -196,7 +196,7 @@ copy_run_open(struct copy_run *w, struct subcommand_call *c, struct err_detail *
     w->target.link = &c->link;
     w->dry = (c->given & SUBCOMMAND_DRY_RUN) != 0;
     w->governor.rate_max = c->rate || w->dry ? 0 : w->target.pace.rate;
-    copy_progress_line_begin(&w->line, w->target.check.is_takeover);
+    copy_progress_line_begin(&w->line, w->guard != NULL);
     e = e ? e : copy_source_open(&w->source, &w->from, &w->target.check.complaint, d);
     w->source.sizes_only = w->dry;
     e = e ? e : keylist_open(&w->list, slice_of(prefix, strlen(prefix)), NULL, d);

@@ -29,7 +29,6 @@ typedef err_t copy_run_step(struct copy_run *w, struct err_detail *d);
 
 /* Zero it and call copy_run_open(). */
 struct copy_run {
-    uint64_t version;     /* of all copies; 0: they are added as new items */
     copy_run_step *guard; /* may be NULL; runs before each batch, and may use the target's link */
     struct text_client from;
     struct copy_source source;

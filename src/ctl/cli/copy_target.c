@@ -120,7 +120,7 @@ copy_target_begin_item(struct copy_target *t, const struct copy_item *item, stru
         return ERR_OK;
     }
     t->count++;
-    return command_write(&t->out, item, !t->check.is_takeover) &&
+    return command_write(&t->out, item, t->check.version == 0) &&
                    copy_check_add(&t->check, &item->key, item->ttl)
                ? ERR_OK
                : err_set(d, ERR_NOMEM, "out of memory for requests");

@@ -91,12 +91,6 @@ keylist_close(struct keylist *k)
     *k = (struct keylist){ 0 };
 }
 
-static bool
-slice_begins(struct slice s, struct slice with)
-{
-    return s.len >= with.len && slice_eq(slice_of(s.ptr, with.len), with);
-}
-
 void
 keylist_key_set(struct keylist_key *key, struct slice bytes, bool is_base64)
 {
@@ -141,7 +135,7 @@ line_parse(const struct keylist_dump *dump, struct slice line, char room[KEY_MAX
     struct slice begin = slice_of(dump->begin, strlen(dump->begin));
     size_t len;
 
-    if (!slice_begins(line, begin)) {
+    if (!slice_starts(line, begin)) {
         return false;
     }
     line = slice_from(line, begin.len);
@@ -171,7 +165,7 @@ line_last_use(struct slice line)
     uint64_t time;
 
     for (struct slice word; (word = token_next(&line)).len > 0;) {
-        if (slice_begins(word, SLICE("la=")) && num_parse_u64(slice_from(word, 3), &time)) {
+        if (slice_starts(word, SLICE("la=")) && num_parse_u64(slice_from(word, 3), &time)) {
             return time;
         }
     }
@@ -190,7 +184,7 @@ line_take(struct keylist *k, struct slice line, struct keylist_key *ret)
         k->odd++;
         return false;
     }
-    if (!slice_begins(raw, k->prefix)) {
+    if (!slice_starts(raw, k->prefix)) {
         return false;
     }
     if (raw.len > 0 && raw.len <= KEY_MAX) {
@@ -211,14 +205,14 @@ line_take(struct keylist *k, struct slice line, struct keylist_key *ret)
 static bool
 line_is_end(const struct keylist *k, struct slice line)
 {
-    return slice_is(line, k->dump->end) || slice_begins(line, SLICE("NOTSTARTED"));
+    return slice_is(line, k->dump->end) || slice_starts(line, SLICE("NOTSTARTED"));
 }
 
 /* Asks for further pages while *line is the end of one, and replaces it with the next line. */
 static err_t
 pages_turn(struct text_client *l, struct slice *line, bool is_first, struct err_detail *d)
 {
-    for (; is_first || (slice_begins(*line, SLICE("END ")) && !slice_is(*line, pages.end));
+    for (; is_first || (slice_starts(*line, SLICE("END ")) && !slice_is(*line, pages.end));
          is_first = false) {
         struct slice cursor = is_first ? SLICE("0") : slice_from(*line, 4);
         char ask[64];
@@ -231,7 +225,7 @@ pages_turn(struct text_client *l, struct slice *line, bool is_first, struct err_
             return e;
         }
     }
-    return slice_begins(*line, SLICE("KEY ")) || slice_is(*line, pages.end)
+    return slice_starts(*line, SLICE("KEY ")) || slice_is(*line, pages.end)
                ? ERR_OK
                : err_set(d, ERR_DENIED, "%s does not list its keys: %.*s", l->address,
                          (int)(line->len < 150 ? line->len : 150), line->ptr);
@@ -253,8 +247,8 @@ dump_begin(struct keylist *k, struct text_client *l, struct slice *line, struct 
         if (e) {
             return e;
         }
-        if (!slice_is(*line, "ERROR") && !slice_begins(*line, SLICE("BADCLASS")) &&
-            !slice_begins(*line, SLICE("CLIENT_ERROR bad command"))) {
+        if (!slice_is(*line, "ERROR") && !slice_starts(*line, SLICE("BADCLASS")) &&
+            !slice_starts(*line, SLICE("CLIENT_ERROR bad command"))) {
             return slice_is(*line, "OK") ? text_client_line(l, line, d) : ERR_OK;
         }
     }
@@ -276,10 +270,10 @@ keylist_ask(struct keylist *k, struct text_client *l, struct err_detail *d)
     if (e) {
         return e;
     }
-    if (slice_begins(line, SLICE("BUSY")) || slice_begins(line, SLICE("ERROR locked"))) {
+    if (slice_starts(line, SLICE("BUSY")) || slice_starts(line, SLICE("ERROR locked"))) {
         return err_set(d, ERR_INUSE, "%s is busy with another dump or crawl", l->address);
     }
-    if (!line_is_end(k, line) && !slice_begins(line, slice_of(k->dump->begin, 3))) {
+    if (!line_is_end(k, line) && !slice_starts(line, slice_of(k->dump->begin, 3))) {
         return err_set(d, ERR_DENIED, "%s does not list its keys: %.*s", l->address,
                        (int)(line.len < 150 ? line.len : 150), line.ptr);
     }
@@ -330,6 +324,17 @@ keylist_receive(struct keylist *k, struct text_client *l, struct keylist_key *re
         e = line_read(k, l, &line, ret_some, d);
     } while (*ret_some && !line_take(k, line, ret));
     return e;
+}
+
+err_t
+keylist_has_keys(struct keylist *k, struct text_client *l, bool *ret, struct err_detail *d)
+{
+    struct keylist_key key;
+
+    k->takes_long = true;
+    err_t e = keylist_ask(k, l, d);
+
+    return e ? e : keylist_receive(k, l, &key, ret, d);
 }
 
 err_t

@@ -75,6 +75,11 @@ MUST_CHECK err_t keylist_take(struct keylist *k, struct text_client *l, bool *re
 MUST_CHECK err_t keylist_receive(struct keylist *k, struct text_client *l, struct keylist_key *ret,
                                  bool *ret_some, struct err_detail *d);
 
+/* Tells whether the server lists a key for k, which needs no keylist_open() either. A count of
+ * items would include flushed ones, and other tenants'. The caller must then reopen the link. */
+MUST_CHECK err_t keylist_has_keys(struct keylist *k, struct text_client *l, bool *ret,
+                                  struct err_detail *d);
+
 /* Appends a key, and counts it. */
 MUST_CHECK err_t keylist_add(struct keylist *k, const struct keylist_key *key,
                              struct err_detail *d);

@@ -36,25 +36,15 @@ struct restoring {
 
 /* -- the target -------------------------------------------------------------------------------- */
 
-/* A count of items would include flushed ones. False also if the server does not list its keys. */
-static bool
-target_has_keys(struct text_client *l)
-{
-    struct keylist list = { .takes_long = true };
-    struct keylist_key key;
-    struct err_detail ignored;
-    bool some = false;
-
-    return !keylist_ask(&list, l, &ignored) && !keylist_receive(&list, l, &key, &some, &ignored) &&
-           some;
-}
-
 static err_t
 target_open(struct restoring *r, const char *spare, struct err_detail *d)
 {
     err_t e = r->is_dry ? ERR_OK : copy_target_greet(r->target.link, d);
 
-    r->had_items = !e && !r->is_dry && target_has_keys(r->target.link);
+    if (!e && !r->is_dry &&
+        keylist_has_keys(&(struct keylist){ 0 }, r->target.link, &r->had_items, d)) {
+        r->had_items = false; /* the server does not list its keys */
+    }
     e = e || r->is_dry ? e : copy_target_connect(&r->target, d);
     e = e || r->is_dry ? e : copy_check_open(&r->target.check, spare, d);
     r->has_begun = !e;
@@ -318,7 +308,7 @@ cmd_restore_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
                 "changed or deleted them; to rule that out, flush it and restore "
                 "again\n",
                 c->link.address);
-    } else if (!is_file && !r.is_dry && r.tally.copied > 0 && !(c->given & SUBCOMMAND_JSON)) {
+    } else if (!is_file && !r.is_dry && r.tally.copied > 0) {
         fputs("magpiectl: keys that were deleted after these files were written may be back; "
               "remove those that must not be outdated with \"magpiectl delete --prefix\"\n",
               stderr);

@@ -12,6 +12,7 @@
 #include "ctl/cli/stat_query.h"
 #include "ctl/commands/commands.h"
 #include "ctl/commands/takeover_check.h"
+#include "ctl/commands/takeover_clients.h"
 #include "settings/settings.h"
 
 #include <inttypes.h>
@@ -23,7 +24,6 @@
 #define IN_FLIGHT     (NSEC_PER_SEC / 5) /* the old server may still run what it has received */
 #define QUIET_MIN     (NSEC_PER_SEC / 2) /* without a command, before the copy begins */
 #define WATCH_EVERY   NSEC_PER_SEC
-#define MISSING_SHARE 100   /* one copy in so many may be missing at the end */
 #define ITEMS_PER_SEC 20000 /* a cautious estimate */
 
 /* The old server's statistics. */
@@ -39,7 +39,7 @@ struct takeover {
     struct takeover_nodes nodes;
     struct key_recency recency;
     struct old_server old;
-    bool is_split; /* clients use both caches */
+    bool is_split; /* clients use both caches, or may */
 };
 
 /* Uses a connection of its own, because replies are due on that of the copy. */
@@ -83,7 +83,7 @@ old_watch(struct takeover *t, uint64_t reads_max, struct err_detail *d)
     return !t->is_split ? e
                         : err_set(d, ERR_DENIED,
                                   "%s has got commands after the move, so clients use two caches "
-                                  "and can read outdated values; cut those clients off, and then "
+                                  "and can read outdated values; stop that server, and then "
                                   "run: magpiectl -s %.50s flush",
                                   t->run.from.address, t->call->link.address);
 }
@@ -122,7 +122,7 @@ clocks_await(struct takeover *t, struct err_detail *d)
 
     for (unsigned polls = 0; !e && t->nodes.clock <= t->mark.version; polls++) {
         if (polls == CLOCK_POLLS) {
-            return err_set(d, ERR_TIMEOUT, "a node's clock is far behind; set it, then --resume");
+            return err_set(d, ERR_TIMEOUT, "a node's clock is far behind; set it, and try again");
         }
         copy_pace_sleep(CLOCK_POLL);
         e = takeover_check_nodes(t->call, &t->nodes, d);
@@ -142,7 +142,41 @@ command_run(const char *command, struct err_detail *d)
     return ok ? ERR_OK
               : err_set(d, ERR_DENIED,
                         "the command of --move has failed, and nothing was copied; mend it, and "
-                        "add --resume; if it has moved some clients, cut off the rest and flush");
+                        "add --resume");
+}
+
+/* Takes the version, and records the old server's writes just before the move. */
+static err_t
+move_begin(struct takeover *t, struct err_detail *d)
+{
+    err_t e = takeover_mark_take_version(&t->mark, &t->call->link, d);
+
+    e = e ? e : clocks_await(t, d);
+    e = e ? e : old_ask(t, d);
+    t->mark.writes = t->old.writes;
+    return e ? e : takeover_mark_enter(&t->mark, &t->call->link, TAKEOVER_BEGUN, d);
+}
+
+/* An unfinished move may have sent some clients to the cluster. What they have stored there is
+ * outdated if the others have changed it since, and no copy can mend that. */
+static err_t
+move_resume(struct takeover *t, struct err_detail *d)
+{
+    const char *server = t->call->link.address;
+
+    t->is_split = t->old.writes != t->mark.writes;
+    if (!t->is_split) {
+        return ERR_OK;
+    }
+    fprintf(stderr,
+            "magpiectl: if you are sure that no client has moved, run \"magpiectl -s %s set %s "
+            "''\", and start again without --resume\n",
+            server, t->mark.key);
+    return err_set(d, ERR_DENIED,
+                   "%.50s has got writes since a move that did not finish, so clients may have "
+                   "used two caches; move all clients, stop that server, and then run: "
+                   "magpiectl -s %.50s flush",
+                   t->run.from.address, server);
 }
 
 static err_t
@@ -150,10 +184,7 @@ clients_move(struct takeover *t, struct err_detail *d)
 {
     err_t e = duration_check(t, d);
 
-    if (!e && t->mark.stage != TAKEOVER_BEGUN) {
-        e = takeover_mark_begin(&t->mark, &t->call->link, d);
-    }
-    e = e ? e : clocks_await(t, d);
+    e = e ? e : t->mark.stage == TAKEOVER_BEGUN ? move_resume(t, d) : move_begin(t, d);
     e = e ? e : command_run(t->call->move, d);
     if (!e) {
         copy_pace_sleep(IN_FLIGHT);
@@ -172,7 +203,7 @@ keys_list(struct copy_run *w, struct err_detail *d)
     err_t e = copy_target_greet(w->target.link, d); /* the move may have cut this link too */
 
     if (!e && t->mark.stage != TAKEOVER_MOVED) {
-        e = takeover_mark_moved(&t->mark, w->target.link, d);
+        e = takeover_mark_enter(&t->mark, w->target.link, TAKEOVER_MOVED, d);
     }
     e = e ? e : copy_target_greet(&w->from, d);
     t->recency.now = t->old.time;
@@ -206,7 +237,7 @@ summary_print(const struct takeover *t, struct err_detail *d)
     if ((t->call->given & SUBCOMMAND_JSON) == 0) {
         printf("copied       %" PRIu64 "\nchanged      %" PRIu64 ", %sleft as they are\n"
                "unused       %" PRIu64 ", not read or written for %s\n"
-               "gone         %" PRIu64 ", expired or about to\nfailed       %" PRIu64 "\n",
+               "gone         %" PRIu64 ", expired or evicted\nfailed       %" PRIu64 "\n",
                n->copied, n->present,
                t->call->given & SUBCOMMAND_RESUME ? "or copied before; " : "", t->recency.unused,
                within, n->gone, n->failed);
@@ -222,28 +253,12 @@ summary_print(const struct takeover *t, struct err_detail *d)
     return output_end(&s, d);
 }
 
-/* Copies that are missing at the end have failed if evictions explain that, and not deletes. */
-static void
-evictions_judge(struct takeover *t)
-{
-    struct copy_progress *n = &t->run.tally;
-    struct takeover_nodes now;
-
-    if (n->evicted > n->copied / MISSING_SHARE && !takeover_check_nodes(t->call, &now, NULL) &&
-        now.evictions >= t->nodes.evictions + n->evicted) {
-        n->copied -= n->evicted;
-        n->failed += n->evicted;
-        fputs("magpiectl: the cluster has evicted copies, the first ones too; give it more memory, "
-              "or shorten --used-within\n",
-              stderr);
-    }
-}
-
 static err_t
 items_copy(struct takeover *t, struct err_detail *d)
 {
     err_t e = copy_run_list(&t->run, keys_list, d);
     nsec_t quiet = clock_nsec() - t->old.asked_at;
+    char client[TAKEOVER_CLIENTS_NAME_MAX];
 
     copy_progress_line_clear(&t->run.line);
     copy_pace_sleep(e || quiet > QUIET_MIN ? 0 : QUIET_MIN - quiet);
@@ -255,17 +270,18 @@ items_copy(struct takeover *t, struct err_detail *d)
         puts("moved        the old server gets no more commands");
         fflush(stdout);
     }
-    t->run.version = t->mark.version;
+    t->run.target.check.version = t->mark.version;
     e = copy_run_copy(&t->run, d);
+    e = e ? e : batch_guard(&t->run, d); /* flushed copies have passed for changed ones */
+    e = e ? e : takeover_clients_find(&t->run.from, client, d);
     e = e ? e : old_watch(t, UINT64_MAX, d);
-    if (!e) {
-        evictions_judge(t);
-        e = summary_print(t, d);
-    }
-    if (!e && t->run.tally.present > 0 && seconds_used(t) > t->nodes.tombstone_life) {
+    e = e ? e : summary_print(t, d);
+    if (!e && client[0] != '\0') {
+        t->is_split = true;
         return err_set(d, ERR_DENIED,
-                       "the takeover has outlasted tombstone_life, so the cluster may have refused "
-                       "unchanged keys; they count as changed, and only miss");
+                       "the move has left a client connected to %.50s, from %s; stop that client, "
+                       "and check with --resume that it has written nothing",
+                       t->run.from.address, client);
     }
     return e;
 }
@@ -308,8 +324,7 @@ login_choose(struct subcommand_call *c)
 err_t
 cmd_takeover_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct takeover t = { .run = { .guard = batch_guard, .target.check.is_takeover = true },
-                          .call = c };
+    struct takeover t = { .run.guard = batch_guard, .call = c };
     err_t e = options_read(&t, c, d);
 
     if (!e) {

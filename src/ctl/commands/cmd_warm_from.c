@@ -109,7 +109,7 @@ source_check(struct copy_run *w, struct err_detail *d)
 err_t
 cmd_warm_from_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct copy_run w = { .version = 0 };
+    struct copy_run w = { .guard = NULL };
     struct buf rows = { 0 };
     err_t e = copy_run_open(&w, c, d);
 

@@ -22,7 +22,6 @@ node_add(const struct member_reply *r, struct takeover_nodes *sum, struct err_de
     if (life == 0) {
         return err_set(d, ERR_DENIED, "the node %.60s must be upgraded to 0.5.0 first", r->name);
     }
-    sum->evictions += stat_query_number(stat_query_of(&r->first), "evictions");
     sum->clock = clock < sum->clock ? clock : sum->clock;
     sum->tombstone_life = life < sum->tombstone_life ? life : sum->tombstone_life;
     return ERR_OK;
@@ -32,7 +31,7 @@ err_t
 takeover_check_nodes(struct subcommand_call *c, struct takeover_nodes *ret, struct err_detail *d)
 {
     struct member_poll poll = { &c->link, &c->members, c->link.timeout,
-                                .skips = member_poll_is_idle, .commands = "stats,stats node" };
+                                .skips = member_poll_is_idle, .commands = "stats node" };
     struct buf cluster = { 0 };
     err_t e = cmd_cluster_rows(&c->link, &cluster, d);
 
@@ -65,6 +64,15 @@ socket_address(int fd, bool of_peer, struct addr *ret)
            sockaddr_to_addr(sa, ret);
 }
 
+bool
+takeover_check_is_local(const struct text_client *l)
+{
+    struct addr own, peer;
+
+    return !socket_address(l->link.fd, true, &peer) || !socket_address(l->link.fd, false, &own) ||
+           addr_is_loopback(&peer) || addr_has_same_ip(&own, &peer);
+}
+
 /* All old servers may be 127.0.0.1:11211, and each has further addresses. So a server on this
  * machine is named after the machine, and after its own settings. */
 static void
@@ -72,12 +80,12 @@ source_name(const struct text_client *l, struct slice settings, struct takeover_
 {
     struct slice listen = stat_rows_find(settings, "inter");
     char host[128] = "", text[ADDR_TEXT_MAX];
-    struct addr own, peer;
+    struct addr peer;
 
     (void)gethostname(host, sizeof host - 1);
-    if (!socket_address(l->link.fd, true, &peer) || !socket_address(l->link.fd, false, &own)) {
+    if (!socket_address(l->link.fd, true, &peer)) {
         snprintf(m->server, sizeof m->server, "%s/%.150s", host, l->address);
-    } else if (addr_is_loopback(&peer) || addr_has_same_ip(&own, &peer)) {
+    } else if (takeover_check_is_local(l)) {
         snprintf(m->server, sizeof m->server, "%s:%u/%.*s", host, peer.port,
                  (int)(listen.len < 100 ? listen.len : 100), listen.len > 0 ? listen.ptr : "");
     } else {
@@ -146,11 +154,14 @@ listens_on_loopback(const struct buf *settings)
     return slice_is(listen, "127.0.0.1") || slice_is(listen, "localhost");
 }
 
-/* True for memcached's default, too. */
+/* True for memcached's default, too. With a Unix socket, it opens no port. */
 static bool
 listens_everywhere(const struct buf *settings)
 {
-    return slice_is_listed(stat_rows_find(stat_query_of(settings), "inter"), "NULL * 0.0.0.0", ' ');
+    struct slice rows = stat_query_of(settings);
+
+    return slice_is_listed(stat_rows_find(rows, "inter"), "NULL * 0.0.0.0", ' ') &&
+           stat_rows_says(rows, "domain_socket", "NULL");
 }
 
 err_t
@@ -182,21 +193,6 @@ takeover_check_gateway(struct subcommand_call *c, struct text_client *old, struc
     return e;
 }
 
-/* A count of items would include flushed ones, and those of other tenants. */
-static err_t
-target_has_keys(struct subcommand_call *c, bool *ret, struct err_detail *d)
-{
-    const char *prefix = c->prefix ? c->prefix : "";
-    struct keylist list = { .prefix = slice_of(prefix, strlen(prefix)),
-                            .is_paged = true,
-                            .takes_long = true };
-    struct keylist_key key;
-    err_t e = keylist_ask(&list, &c->link, d);
-
-    e = e ? e : keylist_receive(&list, &c->link, &key, ret, d);
-    return e ? e : text_client_reopen(&c->link, d);
-}
-
 err_t
 takeover_check_target(struct subcommand_call *c, struct takeover_mark *m, struct err_detail *d)
 {
@@ -218,7 +214,13 @@ takeover_check_target(struct subcommand_call *c, struct takeover_mark *m, struct
     if (!e && !c->move && m->stage != TAKEOVER_MOVED) {
         return err_set(d, ERR_INVALID, "takeover needs --move COMMAND, which moves the clients");
     }
-    e = e || m->stage != TAKEOVER_NO_KEY ? e : target_has_keys(c, &has_keys, d);
+    if (!e && m->stage == TAKEOVER_NO_KEY) {
+        const char *prefix = c->prefix ? c->prefix : "";
+        struct keylist list = { .prefix = slice_of(prefix, strlen(prefix)), .is_paged = true };
+
+        e = keylist_has_keys(&list, &c->link, &has_keys, d);
+        e = e ? e : text_client_reopen(&c->link, d);
+    }
     return e || !has_keys
                ? e
                : err_set(d, ERR_DENIED,

@@ -11,12 +11,13 @@
 struct takeover_nodes {
     uint64_t clock;          /* the lowest version; all later writes have a higher one */
     uint64_t tombstone_life; /* the shortest, in seconds */
-    uint64_t evictions;      /* their sum */
 };
 
 /* Fails unless the call's server is in a cluster, and all nodes answer and can judge a copy. */
 MUST_CHECK err_t takeover_check_nodes(struct subcommand_call *c, struct takeover_nodes *ret,
                                       struct err_detail *d);
+/* True if the open link's server runs on this machine. */
+bool takeover_check_is_local(const struct text_client *l);
 /* Fails unless the old server's keys can be copied safely. Sets m->server to its name. */
 MUST_CHECK err_t takeover_check_source(struct text_client *l, struct takeover_mark *m,
                                        struct err_detail *d);

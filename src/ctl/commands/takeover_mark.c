@@ -24,11 +24,11 @@ line_take(struct takeover_mark *m, struct slice line)
         return;
     }
     bool is_whole = num_parse_u64(server_request_word(line, 1), &m->version) &&
-                    num_parse_u64(server_request_word(line, 2), &m->time);
+                    num_parse_u64(server_request_word(line, 2), &m->time) &&
+                    num_parse_u64(server_request_word(line, 3), &m->writes);
 
     m->version = is_whole ? m->version : 0;
-    m->stage =
-        num_parse_u64(server_request_word(line, 3), &m->writes) ? TAKEOVER_MOVED : TAKEOVER_BEGUN;
+    m->stage = slice_is(server_request_word(line, 4), "moved") ? TAKEOVER_MOVED : TAKEOVER_BEGUN;
 }
 
 err_t
@@ -73,38 +73,28 @@ text_append(const struct takeover_mark *m, struct text_client *l, const char *te
                : reply_refuse(m, l, line, d);
 }
 
-static err_t
-line_append(struct takeover_mark *m, struct text_client *l, enum takeover_stage stage,
-            struct err_detail *d)
-{
-    char line[sizeof m->server + 80], writes[24] = "";
-    uint64_t ignored;
-
-    if (stage == TAKEOVER_MOVED) {
-        snprintf(writes, sizeof writes, " %" PRIu64, m->writes);
-    }
-    snprintf(line, sizeof line, "%s %" PRIu64 " %" PRIu64 "%s\n", m->server, m->version, m->time,
-             writes);
-    err_t e = text_append(m, l, line, &ignored, d);
-
-    m->stage = e ? m->stage : stage;
-    return e;
-}
-
 err_t
-takeover_mark_begin(struct takeover_mark *m, struct text_client *l, struct err_detail *d)
+takeover_mark_take_version(struct takeover_mark *m, struct text_client *l, struct err_detail *d)
 {
     m->time = (uint64_t)(clock_wall() / USEC_PER_SEC);
     err_t e = text_append(m, l, "\n", &m->version, d);
 
-    if (!e && m->version == 0) {
-        return err_set(d, ERR_DENIED, "%s has cas=no; a takeover needs cas values", l->address);
-    }
-    return e ? e : line_append(m, l, TAKEOVER_BEGUN, d);
+    return e || m->version != 0
+               ? e
+               : err_set(d, ERR_DENIED, "%s has cas=no; a takeover needs cas values", l->address);
 }
 
 err_t
-takeover_mark_moved(struct takeover_mark *m, struct text_client *l, struct err_detail *d)
+takeover_mark_enter(struct takeover_mark *m, struct text_client *l, enum takeover_stage stage,
+                    struct err_detail *d)
 {
-    return line_append(m, l, TAKEOVER_MOVED, d);
+    char line[sizeof m->server + 80];
+    uint64_t ignored;
+
+    snprintf(line, sizeof line, "%s %" PRIu64 " %" PRIu64 " %" PRIu64 " %s\n", m->server,
+             m->version, m->time, m->writes, stage == TAKEOVER_MOVED ? "moved" : "begun");
+    err_t e = text_append(m, l, line, &ignored, d);
+
+    m->stage = e ? m->stage : stage;
+    return e;
 }

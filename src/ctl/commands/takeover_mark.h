@@ -1,8 +1,9 @@
 /*
  * takeover_mark.h - keeps the record of takeovers in a key of the target cluster.
  *
- * The value has lines "SERVER VERSION TIME [WRITES]". They are only appended, so takeovers may run
- * side by side, and a server's last line counts. A flush removes the record with the copies.
+ * The value has lines "SERVER VERSION TIME WRITES begun|moved". They are only appended, so
+ * takeovers may run side by side, and a server's last line counts. A flush removes the record with
+ * the copies.
  * Tested in t/cluster/takeover.py.
  */
 #pragma once
@@ -24,16 +25,16 @@ struct takeover_mark {
     enum takeover_stage stage;
     uint64_t version; /* from before the move */
     uint64_t time;    /* Unix time of that version */
-    uint64_t writes;  /* TAKEOVER_MOVED: the server's copy_run_writes() after the move */
+    uint64_t writes;  /* the server's copy_run_writes() at the start of this stage */
 };
 
 /* All return ERR_IO if the cluster cannot serve the key now. */
 /* Sets the members after `server`. */
 MUST_CHECK err_t takeover_mark_read(struct takeover_mark *m, struct text_client *l,
                                     struct err_detail *d);
-/* Takes the version of a write to the key, and appends the line of TAKEOVER_BEGUN. */
-MUST_CHECK err_t takeover_mark_begin(struct takeover_mark *m, struct text_client *l,
-                                     struct err_detail *d);
-/* Appends the line of TAKEOVER_MOVED. */
-MUST_CHECK err_t takeover_mark_moved(struct takeover_mark *m, struct text_client *l,
-                                     struct err_detail *d);
+/* Sets version and time from a write to the key. */
+MUST_CHECK err_t takeover_mark_take_version(struct takeover_mark *m, struct text_client *l,
+                                            struct err_detail *d);
+/* Appends the line of that stage, and enters it. */
+MUST_CHECK err_t takeover_mark_enter(struct takeover_mark *m, struct text_client *l,
+                                     enum takeover_stage stage, struct err_detail *d);

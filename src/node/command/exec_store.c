@@ -468,7 +468,8 @@ put_run_redis(struct exec_ctx *x, const struct command *c, const struct put *p, 
 }
 
 /* Stores a value with the version of flag E, unless the key has changed since, or may have. A
- * restore from files accepts that doubt, because they are old. Flag I marks the value as stale. */
+ * restore from files accepts that doubt, because they are old. Flag I marks the value as stale.
+ * NOT_FOUND tells a takeover that the key is absent, although no change is known. */
 static __attribute__((cold, noinline)) void
 put_merge(struct exec_ctx *x, const struct command *c, const struct put *p, struct item **item,
           struct reply *r)
@@ -482,27 +483,30 @@ put_merge(struct exec_ctx *x, const struct command *c, const struct put *p, stru
         .version = c->meta.new_cas,
         .stale = exec_has(c, 'I'),
         .key_binary = c->key_binary,
+        .import = meta_is_restore(c)             ? STORE_IMPORT_TRUSTED
+                  : w->view && w->view->orphans ? STORE_IMPORT_DOUBTFUL
+                                                : STORE_IMPORT_CHECKED,
     };
     uint8_t class_id = item_class(w->node->store, *item);
     uint64_t now = store_version_at(w->node->store, w->now), last = store_last_version(w->ctx);
     struct store_txn t;
+    bool is_valid = record.version != 0 && record.version <= (now > last ? now : last);
+    enum store_merged end = is_valid ? store_merge_lock(w->ctx, &record, &t) : STORE_FUTURE;
 
-    if (record.version == 0 || record.version > (now > last ? now : last)) {
+    *item = record.item;
+    if (end == STORE_FUTURE) {
         r->code = RPL_META_VERSION; /* it would push this node's versions ahead */
         return;
     }
-    bool needs_proof = !meta_is_restore(c);
+    bool is_outdated = end == STORE_OLDER || meta_is_restore(c);
 
-    store_lock_fields(w->ctx, c->key, c->hash, &t);
-    r->has_item = !(needs_proof && w->view && w->view->orphans) &&
-                  store_import(&t, &record, needs_proof) == STORE_MERGED;
+    r->has_item = end == STORE_MERGED;
     if (r->has_item) {
         replicate_unlock(x, &t);
     } else {
         store_unlock(&t); /* no client has taken the key for absent */
     }
-    *item = record.item;
-    r->code = r->has_item ? RPL_STORED : RPL_NOT_STORED;
+    r->code = r->has_item ? RPL_STORED : is_outdated ? RPL_NOT_STORED : RPL_NOT_FOUND;
     r->cas = record.version;
     r->client_flags = record.client_flags;
     put_count(w, p, r->code, class_id);

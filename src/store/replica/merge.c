@@ -200,6 +200,32 @@ txn_merge(struct store_txn *t, struct store_record *r)
     return r->tombstone ? STORE_MERGED : STORE_REFUSED;
 }
 
+/* Returns STORE_MERGED if a record from outside the cluster may be merged like any other. */
+static enum store_merged
+txn_judge_import(const struct store_txn *t, struct store_record *r)
+{
+    struct store *s = t->ctx->store;
+    bool is_held = t->raw != NULL && !meta_is_unverified(item_meta(t->raw)) &&
+                   item_load_version(t->raw) >= r->version;
+
+    r->as_of = r->version + 1; /* evictions of its own batch cast no doubt */
+    enum tombstone_gc_verdict verdict = tombstone_gc_judge(s, t->hash, r);
+
+    if (verdict == RECORD_OUTDATED) {
+        return STORE_OLDER;
+    }
+    if (r->import == STORE_IMPORT_TRUSTED) {
+        return STORE_MERGED;
+    }
+    if (is_held || store_is_flushed(s, r->key, r->version)) {
+        return STORE_OLDER;
+    }
+    bool has_doubt = verdict == RECORD_IN_DOUBT || r->version < s->removals.lost ||
+                     r->import == STORE_IMPORT_DOUBTFUL;
+
+    return has_doubt ? STORE_PURGED : STORE_MERGED;
+}
+
 enum store_merged
 store_merge_lock(struct store_ctx *c, struct store_record *record, struct store_txn *t)
 {
@@ -211,26 +237,12 @@ store_merge_lock(struct store_ctx *c, struct store_record *record, struct store_
     } else {
         store_observe_version(c, record->version);
         store_lock_fields(c, record->key, store_hash(record->key), t);
-        ret = txn_merge(t, record);
+        ret = record->import == STORE_NO_IMPORT ? STORE_MERGED : txn_judge_import(t, record);
+        ret = ret == STORE_MERGED ? txn_merge(t, record) : ret;
         t->changed = ret == STORE_MERGED;
     }
     store_drop(c, record->item);
     record->item = NULL;
-    return ret;
-}
-
-enum store_merged
-store_import(struct store_txn *t, struct store_record *record, bool needs_proof)
-{
-    record->as_of = record->version + 1; /* evictions of its own batch cast no doubt */
-    enum tombstone_gc_verdict verdict = tombstone_gc_judge(t->ctx->store, t->hash, record);
-    bool has_doubt = verdict == RECORD_IN_DOUBT || record->version < t->ctx->store->removals.lost;
-    bool is_refused = verdict == RECORD_OUTDATED || (needs_proof && has_doubt);
-
-    store_observe_version(t->ctx, record->version);
-    enum store_merged ret = is_refused ? STORE_PURGED : txn_merge(t, record);
-
-    t->changed = ret == STORE_MERGED;
     return ret;
 }
 
