@@ -43,7 +43,7 @@ struct http {
     struct http_backend_user self; /* has all rights */
     struct http_body_pool bodies;
     int stop;        /* readable at shutdown */
-    _Atomic int streams;
+    _Atomic int streams, answering;
     struct http_listener port;
     struct login_throttle throttle; /* of the token */
     struct MHD_Daemon *server;
@@ -235,7 +235,6 @@ http_read_head(struct MHD_Connection *connection, const char *method, const stru
         .local = http_is_local(connection),
         .known = v->known,
         .now = clock_wall(),
-        .connection = connection_number,
         .tenant = tenant_follow(v->user.tenant) != NULL ? &v->as_tenant : NULL,
     };
     for (int i = 0; i < ADMIN_HEADERS; i++) {
@@ -358,7 +357,9 @@ http_on_request(void *arg, struct MHD_Connection *connection, const char *url, c
         return MHD_NO; /* while it sent the body */
     }
     http_conns_note(&h->port.conns, connection, 0);
+    q.connection = h->answering++ < HTTP_CONNECTIONS_MAX / 2 ? connection_number : 0;
     http_body_answer(&h->bodies, &v->body, &q, &r);
+    h->answering--;
     if (r.stream && strcmp(method, "HEAD") != 0) {
         return http_show(h, connection, &r, v);
     }

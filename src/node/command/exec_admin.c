@@ -70,6 +70,7 @@ exec_flush_round(struct worker *w, const struct command *c)
     again = c->client_flags != 0 &&
             (uint64_t)(store_time_of(own) - store_time_of(c->cas)) >= c->delta;
     store_flush_below(w->ctx, at, again ? c->cas : own);
+    refill_deleted_prefix(w, SLICE(""));
     if (w->node->wal) {
         wal_buffer_put_flush(w->node->wal, w->index);
     }

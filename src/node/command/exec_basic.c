@@ -96,6 +96,7 @@ exec_delete(struct exec_ctx *x, const struct command *c, struct reply *r)
         exec_count_delete(w, t.found, 0);
         r->code = RPL_NOT_FOUND;
         exec_unlock_absent(x, &t);
+        refill_deleted(w, c);
         return;
     }
     if (c->cas != 0 && c->cas != t.hit.cas) {

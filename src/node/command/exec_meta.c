@@ -336,6 +336,7 @@ exec_meta_delete(struct exec_ctx *x, const struct command *c, struct reply *r)
     r->code = delete_run(x->worker, c, &t, r);
     if (r->code == RPL_NOT_FOUND) {
         exec_unlock_absent(x, &t);
+        refill_deleted(x->worker, c);
     } else {
         exec_unlock_used(x, c, &t);
     }

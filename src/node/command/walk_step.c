@@ -1,5 +1,6 @@
 #include "node/command/walk_step.h"
 #include "encoding/glob.h"
+#include "node/core/refill.h"
 #include "node/core/tenant.h"
 #include "node/core/worker.h"
 #include "node/replication/prefix_sync.h"
@@ -224,6 +225,7 @@ step_execute(struct worker *w, const struct walk_step *step, const struct tenant
 
     if (status == WALK_DONE) {
         prefix_sync_apply(w, &note);
+        refill_deleted_prefix(w, step->has_scope ? SLICE("") : step->text);
     }
     return status;
 }

@@ -18,6 +18,7 @@
 #define CLAIM_AWAITED   (UINT64_C(1) << 16)
 #define CLAIM_BARRED    (UINT64_C(1) << 17) /* no reader may wait or claim before the deadline */
 #define CLAIM_RENEWABLE (UINT64_C(1) << 18) /* with BARRED: see refill_table.h */
+#define CLAIM_VACANT    CLAIM_RENEWABLE     /* without BARRED: likewise */
 #define CLAIM_SHIFT     19U
 #define CLAIM_TICK      128 /* microseconds */
 

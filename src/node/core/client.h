@@ -79,9 +79,9 @@ struct client {
     bool                     broken;
     bool                     aborted; /* client_abort() was called, and dispatch_reap() not yet */
     bool                     is_datagram : 1; /* no more input will follow */
-    bool                     has_locked : 1;    /* since its last near read: near_read.h */
-    bool                     near_rereads : 1;  /* until all are answered, they use no copy, */
-    bool                     near_waited : 1;   /* ... or wait for no other read */
+    bool                     has_locked : 1;    /* locked_at is valid: near_read.h */
+    bool                     is_locking : 1;    /* the reply to a lock is outstanding */
+    bool                     near_waited : 1;   /* in vain, since its reads were last all answered */
     bool                     lost;    /* a reply was lost; the connection must close */
     bool                     is_woken; /* blocked_wake() was called */
     bool                     flush_failed : 1; /* a node has not confirmed flush_all */
@@ -117,6 +117,7 @@ struct client {
     union {
         struct bulkq        *bulk;          /* large values for that node; serve owns it */
         uint64_t             flush_version; /* any other client: the highest of its flush_all */
+        usec_t               locked_at;     /* ... or when it last took a lock */
     };
     struct refill_reader    *refill;   /* owned; NULL until it meets a claim: refill.h */
     struct conn_row         *row;      /* its entry in "stats conns", or NULL */

@@ -28,14 +28,19 @@ pool_count(struct worker *w, struct slice key, enum pool_count which)
 
 /* -- the client's process ---------------------------------------------------------------------- */
 
-/* A holder is remembered as a claim on this hash, in the table of its own process. The connections
- * of the HTTP port share sessions, so their reads name them in the opaque. */
+/* The connections of the HTTP port share sessions, so their reads name them in the opaque. */
+static bool
+read_is_http(const struct client *d, const struct command *c)
+{
+    return d->accepts == SESSION_TRUSTED && c->op == OP_META_GET && c->meta.mode == 'N';
+}
+
+/* A holder is remembered as a claim on this hash, in the table of its own process. */
 static uint64_t
 holder_hash(const struct client *d, const struct command *c, const struct reply_claim *claim)
 {
-    bool is_http = d->accepts == SESSION_TRUSTED && c->op == OP_META_GET && c->meta.mode == 'N';
     uint64_t part[] = { store_hash(c->key), claim->word,
-                        is_http ? store_hash(c->meta.opaque) : d->refill->id };
+                        read_is_http(d, c) ? store_hash(c->meta.opaque) : d->refill->id };
 
     return hash_bytes(part, sizeof part);
 }
@@ -50,7 +55,9 @@ reader_begin(struct client *d, const struct reply_claim *claim)
         d->refill->id = ++w->refill_readers * NODE_WORKERS_MAX + w->index;
     }
     if (d->refill != NULL && d->refill->until == 0) {
-        d->refill->until = w->now + claim->refill_usec + CLAIM_TICK;
+        usec_t time = d->refill->left > 0 ? d->refill->left : claim->refill_usec + CLAIM_TICK;
+
+        d->refill->until = w->now + time;
     }
     return d->refill != NULL;
 }
@@ -88,8 +95,8 @@ refill_wait_limit(struct client *d, const struct command *c, const struct reply_
     usec_t deadline = w->now + claim->left_usec;
     uint64_t unused;
 
-    if (d->is_datagram || !reader_begin(d, claim) ||
-        refill_has_precedence(d, refill_claimed_at(claim)) ||
+    if (d->is_datagram || (read_is_http(d, c) && slice_is(c->meta.opaque, "0")) ||
+        !reader_begin(d, claim) || refill_has_precedence(d, refill_claimed_at(claim)) ||
         refill_table_find(w->node->refills, holder_hash(d, c, claim), w->now, &unused)) {
         return 0;
     }
@@ -174,6 +181,38 @@ refill_end_claim(struct worker *w, const struct pools *pools, const struct store
 }
 
 void
+refill_deleted(struct worker *w, const struct command *c)
+{
+    const struct pools *pools = settings_pools(w->node->settings);
+
+    if (pools != NULL && pools->has_refill &&
+        refill_table_vacate(w->node->refills, c->hash, w->now)) {
+        claim_wait_wake(w);
+    }
+}
+
+/* The table has no keys, so a deletion that reaches one such pool affects all. */
+void
+refill_deleted_prefix(struct worker *w, struct slice prefix)
+{
+    const struct pools *pools = settings_pools(w->node->settings);
+
+    if (pools == NULL || !pools->has_refill) {
+        return;
+    }
+    const struct pool_prefix *around = pools_prefix_of(pools, prefix);
+    bool reaches = pools->pool[around != NULL ? around->pool : POOLS_DEFAULT].refill > 0;
+
+    for (const struct pool_prefix *p = pools->prefix; p < pools->prefix + pools->prefix_count;
+         p++) {
+        reaches |= pools->pool[p->pool].refill > 0 && slice_starts(p->bytes, prefix);
+    }
+    if (reaches && refill_table_vacate_all(w->node->refills, w->now)) {
+        claim_wait_wake(w);
+    }
+}
+
+void
 refill_count_miss(struct worker *w, struct slice key)
 {
     metric_add(&w->metrics, M_CMD_GET, 1);
@@ -188,7 +227,7 @@ refill_serve(struct client *peer, const struct peer_frame *f, struct slice key)
     usec_t time = f->wait_usec < POOLS_REFILL_MAX ? f->wait_usec : POOLS_REFILL_MAX;
 
     if (key.len == 0 || key.len > KEY_MAX || claim_deadline(f->word) == 0 ||
-        (f->word & CLAIM_BARRED) != 0) {
+        (f->word & (CLAIM_BARRED | CLAIM_VACANT)) != 0) {
         return false;
     }
     if (!tenant_reads(tenant_follow(peer->tenant), key)) {

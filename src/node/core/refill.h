@@ -9,7 +9,7 @@
  * The process that has a client decides whether it may wait:
  * - never for a claim of its own
  * - for one refill time in all, until its input is answered and new input arrives
- * - if that input has taken claims, only for older ones. So two multigets never wait for each
+ * - if that input has taken claims, not for younger ones. So two multigets do not wait for each
  *   other ("wait-die": Rosenkrantz, Stearns and Lewis, 1978)
  *
  * All calls: the worker's thread. Tested in t/unit/node/forward/refill_read.c and
@@ -34,6 +34,11 @@ void refill_count_miss(struct worker *w, struct slice key);
 /* Executes a PEER_AWAIT. Returns false if it is malformed. */
 bool refill_serve(struct client *peer, const struct peer_frame *f, struct slice key);
 
+/* Call for a delete of an absent key, or of all keys with a prefix, which may be empty. The next
+ * reader then computes the key too, so that a value from before the delete does not stay. */
+void refill_deleted(struct worker *w, const struct command *c);
+void refill_deleted_prefix(struct worker *w, struct slice prefix);
+
 /* The slow path of refill_stored(). */
 void refill_end_claim(struct worker *w, const struct pools *pools, const struct store_txn *t);
 
@@ -54,6 +59,7 @@ refill_stored(struct worker *w, const struct store_txn *t)
 struct refill_reader {
     uint64_t id;    /* in this process */
     usec_t until;   /* it waits no longer for any claim; 0: not set yet */
+    usec_t left;    /* of that time, while its primary fails over; else 0 */
     usec_t claimed; /* when its oldest claim began; 0: it has none */
 };
 
@@ -63,11 +69,11 @@ bool refill_hold(struct client *d, const struct command *c, const struct reply_c
 usec_t refill_wait_limit(struct client *d, const struct command *c,
                          const struct reply_claim *claim);
 
-/* True if the client holds a claim that is not younger than one that began then. */
+/* True if the client holds a claim from before that time. */
 static inline bool
 refill_has_precedence(const struct client *d, usec_t claimed)
 {
-    return d->refill->claimed != 0 && d->refill->claimed <= claimed;
+    return d->refill->claimed != 0 && d->refill->claimed < claimed;
 }
 
 /* Returns when the claim began, by the clock of its primary. All processes get the same order. */
@@ -82,6 +88,6 @@ static inline void
 refill_on_input(struct client *d, size_t n)
 {
     if (__builtin_expect(d->refill != NULL, 0) && d->in.rest.len == n && !d->deferred) {
-        d->refill->until = d->refill->claimed = 0;
+        d->refill->until = d->refill->left = d->refill->claimed = 0;
     }
 }

@@ -87,17 +87,19 @@ refill_table_miss(struct refill_table *t, uint64_t hash, usec_t now, usec_t dead
     claim_cell *cell;
 
     for (unsigned i = 0; i < ATTEMPTS && (cell = cell_choose(t, hash, now, &seen)) != NULL; i++) {
-        if (!claim_is_of(seen, hash, now)) {
-            *ret = claim_of(deadline, hash & CLAIM_TAG);
-            if (claim_replace(cell, seen, *ret)) {
-                return REFILL_TABLE_TAKEN;
-            }
-        } else if (claim_state(seen, now) == CLAIM_STATE_OPEN) {
-            *ret = seen & ~CLAIM_AWAITED;
-            return REFILL_TABLE_CLAIMED;
-        } else {
+        bool is_known = claim_is_of(seen, hash, now);
+
+        if (is_known && claim_state(seen, now) != CLAIM_STATE_OPEN) {
             bar_renew(cell, seen, now);
             break;
+        }
+        *ret = is_known ? seen & ~(CLAIM_AWAITED | CLAIM_VACANT)
+                        : claim_of(deadline, hash & CLAIM_TAG);
+        if (is_known && !(seen & CLAIM_VACANT)) {
+            return REFILL_TABLE_CLAIMED;
+        }
+        if (claim_replace(cell, seen, *ret)) {
+            return REFILL_TABLE_TAKEN;
         }
     }
     return REFILL_TABLE_NOTHING;
@@ -132,6 +134,37 @@ refill_table_store(struct refill_table *t, uint64_t hash, usec_t now)
                 break;
             }
         }
+    }
+    return is_awaited;
+}
+
+static bool
+cell_vacate(claim_cell *cell, usec_t now)
+{
+    for (uint64_t seen; claim_state(seen = atomic_load(cell), now) == CLAIM_STATE_OPEN;) {
+        if (claim_replace(cell, seen, (seen & ~CLAIM_AWAITED) | CLAIM_VACANT)) {
+            return (seen & CLAIM_AWAITED) != 0;
+        }
+    }
+    return false;
+}
+
+bool
+refill_table_vacate(struct refill_table *t, uint64_t hash, usec_t now)
+{
+    uint64_t seen = 0;
+    claim_cell *cell = refill_table_find(t, hash, now, &seen);
+
+    return cell != NULL && cell_vacate(cell, now);
+}
+
+bool
+refill_table_vacate_all(struct refill_table *t, usec_t now)
+{
+    bool is_awaited = false;
+
+    for (unsigned i = 0; i < REFILL_TABLE_CELLS; i++) {
+        is_awaited |= cell_vacate(&t->bucket[i / WAYS][i % WAYS], now);
     }
     return is_awaited;
 }

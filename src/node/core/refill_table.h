@@ -6,6 +6,9 @@
  * - While the key stays absent, each miss renews the bar. It ends REFILL_TABLE_BAR after the last.
  * - A late write lifts the bar, unless readers have waited in vain. Then it lasts REFILL_TABLE_BAR.
  *
+ * A delete makes an open claim vacant, because its holder may have read the old data. The next miss
+ * takes it over with the same deadline, so a key that is only ever deleted is barred too.
+ *
  * Keys are told apart by 30 bits of their hash. A key that finds no cell is not remembered. It may
  * take the cell of a key that has missed only once, so a scan displaces no bar of a hot key.
  *
@@ -33,5 +36,9 @@ enum refill_table_result refill_table_miss(struct refill_table *t, uint64_t hash
                                            usec_t deadline, uint64_t *ret);
 /* Notes a write. Returns true if readers wait for it. */
 bool refill_table_store(struct refill_table *t, uint64_t hash, usec_t now);
+/* Note a delete of that key, or of any. Return true if readers wait for a claim that is now vacant.
+ */
+bool refill_table_vacate(struct refill_table *t, uint64_t hash, usec_t now);
+bool refill_table_vacate_all(struct refill_table *t, usec_t now);
 /* Returns the cell of the key's claim or bar, with its content in *ret; or NULL. */
 claim_cell *refill_table_find(struct refill_table *t, uint64_t hash, usec_t now, uint64_t *ret);

@@ -125,6 +125,7 @@ round_next(struct client *d, const struct command *c, struct reply *r)
     }
     if (d->flush_round == ROUND_PROBE) {
         execute_keyless(d, c, r);
+        d->has_locked = false; /* the flush ends all copies */
         d->flush_version = r->number;
         return r->code == RPL_OK ? ROUND_FIRST : 0;
     }

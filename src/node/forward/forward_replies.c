@@ -197,6 +197,9 @@ answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct sl
         struct reply_claim claim;
 
         memcpy(&claim, bytes.ptr, sizeof claim);
+        if (d && claim.left_usec == 0) {
+            answer_learn(r, 0);
+        }
         refill_read_take(r, i, claim);
     } else if (d) {
         answer_failure(r, i, RPL_PEER_BUSY);

@@ -175,7 +175,9 @@ copy_look(struct read *k)
     if (age >= k->pool->near || item->valid_ms == 0 || age >= item->valid_ms * USEC_PER_MSEC) {
         return COPY_MISSING;
     }
-    if (!(item->state & PEER_ITEM_EXISTS) && k->copy.asked <= near_table_locked_at(w->node->near)) {
+    if (k->client->is_locking || (k->client->has_locked && k->copy.asked <= k->client->locked_at) ||
+        (!(item->state & PEER_ITEM_EXISTS) &&
+         k->copy.asked <= near_table_locked_at(w->node->near))) {
         return COPY_MISSING; /* the lock's last holder may have stored the key */
     }
     if ((item->state & PEER_ITEM_MARKED) && k->c->op == OP_META_GET) {
@@ -258,7 +260,7 @@ read_decide(struct read *k, struct near_table *t)
         if (k->ticket == 0 || state == CLAIM_STATE_BARRED) {
             return NEAR_READ_FORWARD;
         }
-        enum copy_use use = k->client->near_rereads ? COPY_USELESS : copy_look(k);
+        enum copy_use use = copy_look(k);
 
         if (use == COPY_SERVES && !(renewal_is_due(k, t) && stripe_claim(k, t)) && answer(k)) {
             return NEAR_READ_ANSWERED;
@@ -284,18 +286,15 @@ near_read_run(struct client *d, struct command *c, uint16_t target)
     k.has_waited = d->begun == BEGUN_NEAR;
     d->begun = BEGUN_NOTHING;
     if (!d->deferred) {
-        d->near_waited = d->near_rereads = false;
+        d->near_waited = d->is_locking = false;
     }
     if (!w->peers->has_near || !is_plain(c)) {
         return NEAR_READ_FORWARD;
     }
     k.pool = near_track_pool(w->peers, c->key);
-    if (k.pool->near == 0) {
+    /* The miss of an mg without a value takes no claim, so it must not answer other reads. */
+    if (k.pool->near == 0 || (k.pool->refill > 0 && !peer_may_have_tag(c))) {
         return NEAR_READ_FORWARD;
-    }
-    if (d->has_locked) {
-        d->has_locked = false;
-        d->near_rereads = true;
     }
     k.client = d;
     k.c = c;

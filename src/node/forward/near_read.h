@@ -6,7 +6,7 @@
  * goes to the primary and the others wait for it (node/core/claim_wait.h).
  *
  * An application that takes a lock reads its key again, to see what the last holder has stored. So
- * the connection's next read goes to the primary. It may take the lock on another connection, so
+ * its connection gets no copy from before the lock. It may take the lock on another connection, so
  * each lock also ends all kept misses of the gateway.
  *
  * A copy that is read often is renewed early, by one read, while the others go on using it. So the

@@ -5,6 +5,7 @@
 #include "node/core/tenant.h"
 #include "node/forward/near_copy.h"
 #include "node/peer/frame_iter.h"
+#include "proto/resp_transaction.h"
 
 static struct near_table *
 table_of(const struct peers *p)
@@ -12,15 +13,30 @@ table_of(const struct peers *p)
     return p->worker->node->near;
 }
 
-/* True if the command can take a lock. A transaction may have SETNX. */
+static bool
+transaction_has_add(const struct command *c)
+{
+    struct resp_steps s = { .rest = c->value };
+    struct resp_env env = { .word_max = c->value.len };
+    struct command step;
+
+    while (c->value.ptr != NULL && resp_steps_next(&s, &env, &step) == RESP_CMD) {
+        if (step.op == OP_ADD) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* True if the command can take a lock. */
 static bool
 is_lock(const struct command *c)
 {
     if (c->op == OP_META_SET) {
         return c->meta.mode == 'E' || command_has_flag(c, 'C');
     }
-    return c->op == OP_ADD || c->op == OP_CAS || c->op == OP_TRANSACT ||
-           (c->op == OP_SET && c->cas != 0);
+    return c->op == OP_ADD || c->op == OP_CAS || (c->op == OP_SET && c->cas != 0) ||
+           (c->op == OP_TRANSACT && transaction_has_add(c));
 }
 
 /* A lock in any pool counts, so that its reply is seen. */
@@ -46,9 +62,14 @@ lock_note(struct client *d, const struct command *c, struct slice reply)
 {
     const struct worker *w = d->worker;
 
-    if (is_lock(c) && (c->op == OP_TRANSACT || reply_peek(c, reply) == PEEK_YES)) {
+    if (!is_lock(c)) {
+        return;
+    }
+    d->is_locking = false;
+    if (c->op == OP_TRANSACT || reply_peek(c, reply) == PEEK_YES) {
         d->has_locked = true;
-        near_table_note_lock(w->node->near, node_exact_time(w->node, w->now));
+        d->locked_at = node_exact_time(w->node, w->now);
+        near_table_note_lock(w->node->near, d->locked_at);
     }
 }
 
@@ -120,6 +141,7 @@ near_track_sent(struct request *r, const struct command *c)
 {
     if (is_near_write(r->peers, c)) {
         near_table_begin_write(table_of(r->peers), near_table_stripe(c->hash));
+        r->deferred.client->is_locking |= is_lock(c);
     } else if (!peer_has_ticket(c)) {
         return;
     }

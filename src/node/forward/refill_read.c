@@ -21,7 +21,15 @@ primary_tell(struct link *l, struct peer_frame f, struct slice key)
     }
 }
 
-/* True if the client has another unanswered command on the key of the i-th one. */
+/* A retry is in no window, so its commands have to be read. */
+static bool
+request_may_write(const struct request *r)
+{
+    return r->block != NULL && r->kind == REQUEST_COMMANDS &&
+           (r->charged == 0 || (r->charged & FLOW_WINDOW_WRITES) != 0);
+}
+
+/* True if the client may have an unanswered write on the key of the i-th command. */
 static bool
 key_is_busy(const struct request *r, unsigned i, struct slice key)
 {
@@ -29,13 +37,14 @@ key_is_busy(const struct request *r, unsigned i, struct slice key)
         const struct request *other = (const struct request *)d;
         struct frame_iter_walk k;
 
-        if (d->reason != DEFERRED_FORWARD || other->block == NULL) {
+        if (d->reason != DEFERRED_FORWARD || !request_may_write(other)) {
             continue;
         }
         frame_iter_walk(&k, other);
         for (unsigned n = 0; n < other->count; n++) {
             frame_iter_next(&k);
-            if (other->slot[n] != NULL && (other != r || n != i) && slice_eq(k.c.key, key)) {
+            if (other->slot[n] != NULL && (other != r || n != i) && slice_eq(k.c.key, key) &&
+                op_has(k.c.op, CMD_WRITE)) {
                 return true;
             }
         }
@@ -141,6 +150,12 @@ refill_read_take(struct request *r, unsigned i, struct reply_claim claim)
     struct frame_iter_walk k;
 
     frame_iter_find(&k, r, i);
+    if (k.c.op != OP_GET && k.c.op != OP_GETS && k.c.op != OP_META_GET) { /* a faulty primary */
+        if (d != NULL) {
+            forward_fail_reply(d, r->slot[i], &k.c, RPL_PEER_BUSY);
+        }
+        return;
+    }
     if (r->kind == REQUEST_COALESCED && claim.left_usec == 0) {
         claim.left_usec = claim.refill_usec; /* the read that it has joined holds the claim */
     }
@@ -176,8 +191,11 @@ refill_read_resume(struct peers *p, const struct link *l, usec_t now)
 {
     for (struct request *r = p->waiting, *next; r != NULL; r = next) {
         next = r->next;
-        if (l != NULL && r->link == l && r->deferred.client != NULL) {
-            r->deferred.client->refill->until = 0; /* it may wait at the next primary */
+        struct refill_reader *reader = r->deferred.client ? r->deferred.client->refill : NULL;
+
+        if (l != NULL && r->link == l && reader != NULL && reader->until > now) {
+            reader->left = reader->until - now; /* for the next primary */
+            reader->until = 0;
         }
         if (r->deadline <= now || (l != NULL && r->link == l)) {
             wait_end(r);

@@ -5,8 +5,8 @@
  * The primary answers at once, with the key's claim. The read then leaves its link, so it takes no
  * room in a window, and no node looks slow. PEER_AWAIT asks the primary to tell when the claim
  * ends. Then, at the deadline, or when the link fails, the read is sent again like a retry. The
- * client's later commands wait behind it. It gets the miss instead if one on its key is already on
- * its way.
+ * client's later commands wait behind it. It gets the miss instead if a write of its key is already
+ * on its way.
  *
  * All calls: the worker's thread. Tested in t/unit/node/forward/refill_read.c.
  */

@@ -246,7 +246,8 @@ request_find_unanswered(const struct deferred *d, node_id node)
 {
     for (; d != NULL; d = d->next) {
         const struct request *r = (const struct request *)d;
-        bool is_on_link = d->reason == DEFERRED_FORWARD && r->link != NULL && r->link->node == node;
+        bool is_on_link = d->reason == DEFERRED_FORWARD && r->link != NULL &&
+                          r->link->node == node && r->kind != REQUEST_WAITING;
 
         for (unsigned i = is_on_link ? r->count : 0; i-- > 0;) {
             if (r->slot[i] != NULL && (r->begun >> i & 1) == 0) {

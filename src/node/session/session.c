@@ -716,7 +716,9 @@ session_is_busy(const struct session *s)
     const struct client *d = &s->client_state;
 
     return d->pending || d->waiting || d->discard > 0 || d->out.bytes > 0 || d->watcher ||
-           d->serve || client_find_deferred(d, DEFERRED_FORWARD | DEFERRED_MEMBER | DEFERRED_TURN);
+           d->serve ||
+           client_find_deferred(d, DEFERRED_FORWARD | DEFERRED_MEMBER | DEFERRED_TURN |
+                                       DEFERRED_CLAIM);
 }
 
 bool

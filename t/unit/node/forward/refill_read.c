@@ -3,6 +3,7 @@
 #include "node/core/claim_wait.h"
 #include "node/core/pool_counts.h"
 #include "node/core/refill_table.h"
+#include "node/forward/forward.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <string.h>
@@ -169,6 +170,44 @@ Test(refill_read, former_holder_waits_for_the_next_one)
     }
 }
 
+Test(refill_read, reader_after_a_delete_computes_again)
+{
+    static const char *const rows[][2] = { { "delete @\r\n", "NOT_FOUND\r\n" },
+                                           { "md @\r\n", "NF\r\n" },
+                                           { "flush_all\r\n", "OK\r\n" },
+                                           { "delete_prefix p no_count\r\n", "DELETED\r\n" } };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++, keys_renew()) {
+        cr_expect(says(&first[OTHER], GET, MISS));
+        cr_expect(says(&first[GATEWAY], rows[i][0], rows[i][1]));
+        cr_expect(says(&second[GATEWAY], GET, MISS), "%s", rows[i][0]);
+        cr_expect(says(&second[PRIMARY], GET, ""));
+        mesh_wait(&m, MS(200));
+        cr_expect(says(&first[OTHER], "delete @\r\n", "NOT_FOUND\r\n"));
+        cr_expect(got(&second[PRIMARY], MISS), "a waiting reader takes over");
+        cr_expect(says(&second[OTHER], GET, ""));
+        mesh_wait(&m, MS(101));
+        cr_expect(got(&second[OTHER], MISS), "the first deadline stays");
+    }
+}
+
+Test(refill_read, claim_as_the_reply_to_a_write_is_an_error)
+{
+    struct reply_claim claim = { claim_of(m.node[0].now, 0), MS(300), MS(100) };
+    struct link *l = m.wire[GATEWAY][PRIMARY].link;
+    char body[PEER_ENTRY + sizeof claim];
+
+    m.held[GATEWAY][PRIMARY] = true;
+    cr_expect(says(&first[GATEWAY], "incr @ 1\r\n", ""));
+    peer_write_entry(&(struct peer_entry){ .kind = PEER_CLAIMED, .len = sizeof claim }, body);
+    memcpy(body + PEER_ENTRY, &claim, sizeof claim);
+    cr_expect(forward_on_gateway_replies(l, &(struct peer_frame){ .id = l->first->id, .count = 1 },
+                                         slice_of(body, sizeof body)));
+    cr_expect(not(got(&first[GATEWAY], "")));
+    cr_expect(zero(int, strncmp(first[GATEWAY].got.ptr, "SERVER_ERROR", 12)));
+    m.held[GATEWAY][PRIMARY] = false;
+}
+
 Test(refill_read, coalesced_reads_share_no_claim)
 {
     send_only(&first[GATEWAY], GET);
@@ -191,12 +230,12 @@ Test(refill_read, pipeline_waits_once)
 {
     for (unsigned i = 0; i < NODES; i++, keys_renew()) {
         cr_expect(says(&first[OTHER], GET, MISS));
-        /* flush_all waits for the replies before it, so the second key is read late. */
-        cr_expect(says(&second[i], GET "flush_all\r\nget #\r\n", ""));
+        /* delete_prefix waits for the replies before it, so the second key is read late. */
+        cr_expect(says(&second[i], GET "delete_prefix z no_count\r\nget #\r\n", ""));
         mesh_wait(&m, MS(200));
         cr_expect(says(&first[OTHER], "get #\r\n", MISS));
         mesh_wait(&m, MS(101));
-        cr_expect(got(&second[i], MISS "OK\r\n" MISS), "%u", i);
+        cr_expect(got(&second[i], MISS "DELETED\r\n" MISS), "%u", i);
         cr_expect(says(&second[i], "get #\r\n", ""), "new input may wait again");
         mesh_wait(&m, MS(301));
     }
@@ -329,6 +368,7 @@ Test(refill_read, reads_beyond_the_limit_miss)
 Test(refill_read, near_keeps_no_claimed_miss)
 {
     pools_set("pages prefix=p refill=300ms near=10s\n");
+    cr_expect(says(&first[GATEWAY], "mg @\r\n", "EN\r\n"));
     cr_expect(says(&first[GATEWAY], GET, MISS) && says(&second[GATEWAY], GET, ""));
     cr_expect(says(&first[GATEWAY], GET, MISS));
     cr_expect(says(&first[OTHER], SET, "STORED\r\n") && got(&second[GATEWAY], HIT));
@@ -346,5 +386,10 @@ Test(refill_read, read_under_a_lock_is_fresh_with_near)
     cr_expect(says(&first[OTHER], "delete @\r\n", "DELETED\r\n"));
     cr_expect(says(&first[GATEWAY], "add lock 0 0 0\r\n\r\n", "NOT_STORED\r\n"));
     cr_expect(says(&first[GATEWAY], GET, HIT), "a failed lock changes nothing");
-    cr_expect(says(&second[GATEWAY], GET, MISS), "the holder's next read passes a kept value");
+    cr_expect(says(&second[GATEWAY], GET, MISS), "the holder gets no older value");
+
+    mesh_wait(&m, MS(1));
+    cr_expect(says(&first[GATEWAY], GET, MISS) && says(&first[OTHER], SET, "STORED\r\n"));
+    cr_expect(says(&second[GATEWAY], GET, MISS), "it gets newer copies");
+    cr_expect(says(&second[GATEWAY], "add two 0 0 0\r\n\r\n" GET, "STORED\r\n" HIT), "a pipeline");
 }
