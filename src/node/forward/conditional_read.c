@@ -1,6 +1,7 @@
 #include "node/forward/conditional_read.h"
+#include "node/core/claim_wait.h"
+#include "node/core/near_table.h"
 #include "base/hash.h"
-#include "node/forward/near_track.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
 #include "store/replica/kept_values.h"
@@ -240,8 +241,9 @@ conditional_read_keep_chunk(const struct request *r, unsigned i, struct slice ch
     for (struct peers_capture *at = p->capture; at < p->capture + PEERS_CAPTURES; at++) {
         if (at->is_used && at->id == r->id && at->index == i) {
             at->is_used = kept_values_write(p->worker->ctx, &at->value, chunk);
-            if (!at->is_used && at->is_near) {
-                near_track_release(p->worker, at->value.hash);
+            if (!at->is_used && at->is_near &&
+                near_table_release(p->worker->node->near, near_table_stripe(at->value.hash))) {
+                claim_wait_wake(p->worker);
             }
         }
     }

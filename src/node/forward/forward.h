@@ -50,7 +50,7 @@ void forward_cancel(struct client *d);
 void forward_record_latency(const struct request *r, unsigned i);
 /* Queues the borrowed text around the value of the i-th reply; tail bytes follow the value. */
 void forward_fill_around(struct request *r, unsigned i, struct slice text, size_t tail);
-/* Returns a request for the i-th command alone, with its reserved reply and without a link or times.
+/* Returns a request for the i-th command alone, with its reserved reply, but no link or times.
  * Returns NULL if out of memory. */
 struct request *forward_split(struct request *r, unsigned i);
 /* Ends a request that has all its replies and is on no link. */

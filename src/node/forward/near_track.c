@@ -49,8 +49,8 @@ is_near_write(const struct peers *p, const struct command *c)
     return writes && op_has(c->op, CMD_KEY) && (is_lock(c) || near_track_pool(p, c->key)->near > 0);
 }
 
-void
-near_track_release(struct worker *w, uint64_t hash)
+static void
+claim_release(struct worker *w, uint64_t hash)
 {
     if (near_table_release(w->node->near, near_table_stripe(hash))) {
         claim_wait_wake(w);
@@ -154,7 +154,7 @@ near_track_unsent(struct peers *p, const struct command *c)
     if (is_near_write(p, c)) {
         near_table_invalidate(table_of(p), near_table_stripe(c->hash));
     } else if (peer_has_ticket(c)) {
-        near_track_release(p->worker, c->hash);
+        claim_release(p->worker, c->hash);
     }
 }
 
@@ -195,7 +195,7 @@ near_track_reply(struct outcomes_cursor k, struct request *r, unsigned i,
         near_copy_keep(r, &walk.c, e, reply);
     }
     if (!is_current || !awaits_chunks) {
-        near_track_release(r->peers->worker, walk.c.hash);
+        claim_release(r->peers->worker, walk.c.hash);
     }
 }
 
@@ -214,7 +214,7 @@ near_track_give_up(struct request *r)
         uint64_t hash = store_hash(walk.c.key);
 
         if (peer_has_ticket(&walk.c)) {
-            near_track_release(w, hash);
+            claim_release(w, hash);
         } else { /* it may still be executed, after a read on another link */
             if (near_table_bar(t, near_table_stripe(hash), w->now + timeout)) {
                 claim_wait_wake(w);

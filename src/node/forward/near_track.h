@@ -36,8 +36,6 @@ near_track_pool(const struct peers *p, struct slice key)
 void near_track_sent(struct request *r, const struct command *c);
 /* Notes a command that could not be sent. Requires has_near. */
 void near_track_unsent(struct peers *p, const struct command *c);
-/* Ends the claim on the key with that hash. */
-void near_track_release(struct worker *w, uint64_t hash);
 /* Notes that the request may change any key. */
 void near_track_all(struct request *r);
 /* The same for a step that applies the client's deletion, unless it spares all near pools. */

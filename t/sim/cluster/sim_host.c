@@ -291,7 +291,7 @@ worker_loop_turn(struct loop *l)
             worker_evidence(l);
         }
         for (; l->worker->wakes != 0; l->worker->wakes &= l->worker->wakes - 1) {
-            struct loop *other = &h->loop[__builtin_ctzll(l->worker->wakes)];
+            struct loop *other = &h->loop[1 + __builtin_ctzll(l->worker->wakes)];
 
             if (other->worker->claims.first != NULL) {
                 loop_hurry(other);
