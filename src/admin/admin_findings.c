@@ -26,7 +26,8 @@ admin_findings_merge(struct call *c, struct finding_list *ret)
 {
     struct buf cluster = { 0 };
     bool ok = admin_ask_rows(c, "stats cluster", &cluster);
-    struct verdict v = { .cluster = slice_of(cluster.ptr, cluster.len) };
+    struct verdict v = { .cluster = slice_of(cluster.ptr, cluster.len),
+                         .stripped = c->admin->key_prefix };
     const struct listed_member self = admin_poll_self(c, v.cluster);
     struct admin_poll members = { .choose = verdict_commands };
     struct admin_poll gateway = { .commands = "stats findings", .only = &self };

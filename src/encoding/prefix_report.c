@@ -31,6 +31,8 @@ static const char *const measure_names[PREFIX_MEASURES] = {
     [PREFIX_SAMPLES] = "samples",
     [PREFIX_READ_SAMPLES] = "read_samples",
     [PREFIX_MISS_SAMPLES] = "miss_samples",
+    [PREFIX_BURSTS] = "store_bursts",
+    [PREFIX_REDUNDANT] = "redundant_stores",
 };
 
 enum prefix_measure
@@ -84,17 +86,21 @@ largest_add(struct prefix_report *r, struct prefix_tree_node *n, struct slice va
     return true;
 }
 
-/* Returns the root for "-", and for what is no prefix. */
+/* Treats "-", and what is no prefix, as the empty one. */
 static struct prefix_tree_node *
-node_of(struct prefix_tree *t, struct slice value)
+node_of(const struct prefix_report *r, struct slice value)
 {
     char text[KEY_PREFIX_MAX];
+    size_t start = r->stripped.len < sizeof text ? r->stripped.len : sizeof text;
     size_t len;
 
-    if (slice_is(value, "-") || !uri_decode(value, text, sizeof text, &len)) {
-        return t->node;
+    if (start > 0) {
+        memcpy(text, r->stripped.ptr, start);
     }
-    return prefix_tree_of_prefix(t, slice_of(text, len));
+    if (slice_is(value, "-") || !uri_decode(value, text + start, sizeof text - start, &len)) {
+        len = 0;
+    }
+    return prefix_tree_of_prefix(r->tree, slice_of(text, start + len));
 }
 
 err_t
@@ -125,7 +131,7 @@ prefix_report_add(struct prefix_report *r, struct slice rows)
         (void)slice_take(&name, ':');
         m = prefix_report_measure(name);
         if (slice_is(name, "prefix")) {
-            n = node_of(r->tree, value);
+            n = node_of(r, value);
         } else if (n && m < PREFIX_MEASURES) {
             n->own[m] += number_of(value);
         } else if (n && slice_is(name, "largest") && !largest_add(r, n, value)) {

@@ -16,6 +16,7 @@ struct prefix_report {
     unsigned nodes;                /* replies that were added */
     unsigned hidden;               /* those of them that have only these totals, because of -X */
     double total[PREFIX_MEASURES]; /* of the whole cache, also with -X: the measures of misses */
+    struct slice stripped; /* set by the caller: a gateway's key_prefix that the next reply lacks */
     /* Set by prefix_report_finish(); the most memory first. */
     const struct prefix_tree_node *row[PREFIX_TREE_SHOWN];
     unsigned rows;

@@ -21,8 +21,9 @@
 #define FEW            2.5  /* keys or samples that may be chance */
 
 /* The measures in which a prefix can stand out. */
-static const enum prefix_measure weights[] = { PREFIX_ITEMS, PREFIX_MEMORY, PREFIX_BYTES,
-                                               PREFIX_READS, PREFIX_WRITES, PREFIX_EVICTIONS };
+static const enum prefix_measure weights[] = { PREFIX_ITEMS,    PREFIX_MEMORY, PREFIX_BYTES,
+                                               PREFIX_READS,    PREFIX_WRITES, PREFIX_EVICTIONS,
+                                               PREFIX_REDUNDANT };
 #define WEIGHTS (sizeof weights / sizeof weights[0])
 
 struct prefix_tree *
@@ -295,6 +296,10 @@ node_deserves_row(const struct choice *c, unsigned i)
 
     if (n->kind == KEY_PREFIX_NAME) {
         return name_stands_out(c, i);
+    }
+    if (share_of(own, &c->branch[n->parent], PREFIX_REDUNDANT) >= SHARE_VERSION * c->scale &&
+        share_of(own, c->branch, PREFIX_REDUNDANT) >= c->least) {
+        return true; /* it may be a pool's prefix, and its parent another pool's */
     }
     if (n->kind == KEY_PREFIX_NAMESPACE && has_keys && of_all >= SHARE_NAMESPACE) {
         return name_stands_out(c, i);

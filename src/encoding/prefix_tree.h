@@ -39,6 +39,8 @@ enum prefix_measure {
     PREFIX_SAMPLES,                                    /* behind the traffic */
     PREFIX_READ_SAMPLES,
     PREFIX_MISS_SAMPLES,
+    PREFIX_BURSTS,      /* see node/stats/stampedes.h */
+    PREFIX_REDUNDANT,   /* stores in those */
     PREFIX_OLD_COUNT,   /* PREFIX_OLD_MISSES, but not as a rate */
     PREFIX_OLD_SAMPLES, /* one for each cause */
     PREFIX_HOT_SAMPLES = PREFIX_OLD_SAMPLES + PREFIX_CAUSES, /* likewise */

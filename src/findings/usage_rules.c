@@ -3,11 +3,14 @@
 #include "findings/server_rules.h"
 
 #include <ctype.h>
+#include <math.h>
 #include <stdio.h>
 
 #define FLOOD       0.6 /* of the written bytes */
 #define LARGE       0.3 /* of the used room */
 #define RARELY      0.3 /* hit ratio */
+#define REDUNDANT   40  /* recent stores; more than one small stampede has */
+#define CROWD       4   /* clients that compute a key at once */
 #define OPTION_MAX  (8 + 3 * KEY_PREFIX_MAX)
 #define OPTIONS_MAX 160 /* bytes of a pool's options that a proposed line can repeat */
 #define STEM_MAX    32  /* letters of a proposed name */
@@ -115,7 +118,7 @@ place_of(const struct prefix_tree_node *n, const struct pool_sum *pools)
 static bool
 name_propose(struct buf *out, const struct prefix_tree_node *n, const struct pool_sum *pools)
 {
-    char name[STEM_MAX + 12] = "flood";
+    char name[STEM_MAX + 12] = "keys";
     size_t len = 0;
 
     for (unsigned i = 0; i < n->len && len < STEM_MAX; i++) {
@@ -133,15 +136,21 @@ name_propose(struct buf *out, const struct prefix_tree_node *n, const struct poo
     return buf_printf(out, "%s", name);
 }
 
-/* Appends the change of pools_file up to the max.  A new pool keeps the level and the users that
- * its keys have now.  is_shared: the keys that are pushed out are in the same pool. */
+static bool
+place_has_line(const struct place *p)
+{
+    return p->matched > 0 && strncmp(p->pool->name, "write_levels.", 13) != 0;
+}
+
+/* Appends the change of pools_file up to the new option.  A new pool keeps the level and the users
+ * that its keys have now.  is_shared: the keys must leave their pool. */
 static bool
 change_propose(struct buf *out, const struct prefix_tree_node *n, const struct pool_sum *pools,
                bool is_shared)
 {
     struct place p = place_of(n, pools);
     struct slice rest = options_of(p.pool);
-    bool has_line = p.matched > 0 && strncmp(p.pool->name, "write_levels.", 13) != 0;
+    bool has_line = place_has_line(&p);
     bool ok = true;
 
     if (has_line && !is_shared) {
@@ -241,6 +250,48 @@ waste_check(struct finding_list *l, const struct prefix_tree_node *n, double sha
     }
 }
 
+/* Appends the change of pools_file up to the option refill. */
+static bool
+refill_propose(struct buf *out, const struct prefix_tree_node *n, const struct pool_sum *pools)
+{
+    struct place p = place_of(n, pools);
+
+    if (place_has_line(&p) || (n->len == 0 && strchr(p.pool->options, '=') != NULL)) {
+        return buf_printf(out, "give pool %s in pools_file on all nodes the option", p.pool->name);
+    }
+    if (n->len == 0) {
+        return buf_printf(out, "add this line to pools_file on all nodes: default");
+    }
+    return change_propose(out, n, pools, true);
+}
+
+/* The counts outlast a change of the pools, so the pool may have got refill or quorum since. */
+static void
+stampede_check(struct finding_list *l, const struct prefix_tree_node *n,
+               const struct pool_sum *pools)
+{
+    const struct pool_sum_row *pool = place_of(n, pools).pool;
+    double stores = n->own[PREFIX_REDUNDANT];
+    double clients = 1 + stores / (n->own[PREFIX_BURSTS] > 1 ? n->own[PREFIX_BURSTS] : 1);
+    char text[KEY_PREFIX_TEXT_MAX(KEY_PREFIX_MAX)];
+    char prefix[sizeof text + 2] = "no common prefix";
+    struct buf change = { 0 };
+
+    if (stores < REDUNDANT || clients < CROWD || strstr(pool->options, "refill=") != NULL ||
+        server_rules_has_level(options_of(pool), "quorum")) {
+        return;
+    }
+    if (n->len > 0) {
+        snprintf(prefix, sizeof prefix, "\"%s\"",
+                 key_prefix_print(slice_of(n->text, n->len), text));
+    }
+    if (refill_propose(&change, n, pools)) {
+        finding_list_add(l, FINDING_prefix_stampede, (uint64_t)fmin(stores, UINT32_MAX),
+                         "%.0f\t%s\t%.*s refill=300ms", clients, prefix, FINDING_LIST_ARG(change));
+    }
+    buf_free(&change);
+}
+
 void
 usage_rules_apply_prefixes(struct finding_list *l, const struct prefix_report *prefixes,
                            const struct pool_sum *pools)
@@ -249,6 +300,7 @@ usage_rules_apply_prefixes(struct finding_list *l, const struct prefix_report *p
 
     for (unsigned i = 0; i < prefixes->rows; i++) {
         all = totals_add(all, prefixes->row[i]);
+        stampede_check(l, prefixes->row[i], pools);
     }
     for (unsigned i = 0; all.evictions >= 1 && prefixes->memory > 0 && i < prefixes->rows; i++) {
         const struct prefix_tree_node *n = prefixes->row[i];

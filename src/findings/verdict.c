@@ -111,6 +111,7 @@ usage_add(struct verdict *v, const struct listed_member *m, const struct buf *ro
     double weight = stat_rows_real(member_list_value(m, "weight"));
     double bytes = stat_rows_number(all, "limit_maxbytes");
 
+    v->prefixes.stripped = v->stripped; /* a line of pools_file needs the whole prefix */
     v->has_gap |=
         pool_sum_add(&v->pools, pools) != ERR_OK ||
         prefix_report_add(&v->prefixes, stat_lists_find(rows, "stats prefixes")) != ERR_OK;

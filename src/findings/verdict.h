@@ -20,6 +20,7 @@ struct verdict_memory {
 /* Starts zeroed, but for `cluster`. */
 struct verdict {
     struct slice cluster;     /* "stats cluster" of the server that was asked; may be empty */
+    struct slice stripped;    /* a gateway's key_prefix, if the next reply came through it */
     struct finding_list list; /* the result */
     /* Private. */
     bool has_view, has_gap, has_safe_level;

@@ -23,6 +23,7 @@
 #include "node/stats/own_findings.h"
 #include "node/stats/prefix_traffic.h"
 #include "node/stats/slow_commands.h"
+#include "node/stats/stampedes.h"
 #include "node/stats/stats.h"
 #include "node/stats/stats_prefix.h"
 #include "node/stats/watch.h"
@@ -210,12 +211,13 @@ node_init_usage(struct node *n)
 {
     n->stats_survey = stats_survey_new();
     n->prefix_traffic = prefix_traffic_new(n->store, n->settings->admin.dump_enabled);
+    n->stampedes = calloc(1, sizeof *n->stampedes);
     n->slow_history = calloc(1, sizeof *n->slow_history);
     n->apps = app_stats_new();
     n->findings = own_findings_new(n->settings);
     n->near = settings_is_gateway(n->settings) ? near_table_new() : NULL;
     return n->apps && n->findings && n->stats_survey && n->prefix_traffic && n->slow_history &&
-           (n->near || !settings_is_gateway(n->settings));
+           n->stampedes && (n->near || !settings_is_gateway(n->settings));
 }
 
 struct node *
@@ -308,6 +310,7 @@ node_free(struct node *n)
     store_free(n->store);
     stats_survey_free(n->stats_survey);
     prefix_traffic_free(n->prefix_traffic);
+    free(n->stampedes);
     free(n->slow_history);
     free(n->findings);
     free(n->apps);

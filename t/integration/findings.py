@@ -286,6 +286,18 @@ def gateway_that_is_not_asked():
         shows(node, gone="unknown more_open")
 
 
+def stampede():
+    with Cluster(2, **NAMED) as c, c.gateway(HTTP) as gateway:
+        def compute():
+            gateway.once(b"delete page:1\r\n" + b"get page:1\r\n" * 30 +
+                         b"set page:1 0 0 1\r\nv\r\n" * 30)
+        with repeating(compute):
+            shows(gateway, "prefix_stampede")
+        for node in c.running():
+            node.once(b"stats reset\r\n")
+        shows(gateway, gone="prefix_stampede")
+
+
 def pools_and_prefixes():
     line = "sessions prefix=s: level=all"
     pools = path(line + "\n")
@@ -560,7 +572,8 @@ if __name__ == "__main__":
                      logins, changes, seeds, memory_and_connections, encryption, pools_and_prefixes,
                      disk, gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit,
                      sole_seed, run_without_a_marker, authorities, suspicion, narrowed_tenant,
-                     rotation, early_start, small_witness, reserves_that_cannot_grow, overload],
+                     rotation, early_start, small_witness, reserves_that_cannot_grow, overload,
+                     stampede],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")

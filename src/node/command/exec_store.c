@@ -4,6 +4,7 @@
  * Tested in t/unit/node/session/conversations.c.
  */
 #include "node/command/exec_impl.h"
+#include "node/stats/stampedes.h"
 #include "proto/meta.h"
 #include "proto/resp.h"
 #include "store/store_admin.h"
@@ -404,6 +405,9 @@ put_run(struct exec_ctx *x, const struct command *c, const struct put *p, struct
     exec_saw(x, t.found, &t.hit);
     exec_count_gone(w, t.found);
     w->overwrites = t.old && t.hit.value_len == c->value_len;
+    if (p->mode <= PUT_ADD && !p->compare) {
+        stampedes_count_store(w, c, t.old != NULL);
+    }
     /* A plain set renews the item, but has no use for the old one. */
     const bool uses = t.old && (p->mode != PUT_SET || p->compare || returns);
     code = put_decide(p, c, &t, &stale);
@@ -457,6 +461,7 @@ put_overwrite(struct exec_ctx *x, const struct command *c, const struct put *p, 
     put_describe(&t, r);
     put_count(w, p, RPL_STORED, t.hit.class_id);
     replicate_unlock(x, &t);
+    stampedes_count_store(w, c, true);
     return true;
 }
 

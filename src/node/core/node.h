@@ -44,6 +44,7 @@ struct link_stats;
 struct member_request;
 struct prefix_traffic;
 struct slow_commands_history;
+struct stampedes;
 struct stats_prefix;
 struct stats_survey;
 struct request_dedup;
@@ -136,6 +137,7 @@ struct node {
     struct stats_prefix  *prefixes;   /* node/stats/stats_prefix.h: "stats detail" */
     struct stats_survey  *stats_survey;    /* node/stats/stats_survey.c: "stats prefixes" */
     struct prefix_traffic *prefix_traffic; /* node/stats/prefix_traffic.h */
+    struct stampedes     *stampedes;  /* node/stats/stampedes.h */
     struct slow_commands_history *slow_history; /* node/stats/slow_commands.h: "stats slow" */
     struct app_stats     *apps;       /* node/core/app_stats.h: "stats apps" */
     struct watches       *watches;    /* node/stats/watch.h: "watch" */

@@ -1,5 +1,6 @@
 #include "node/stats/miss_causes.h"
 #include "node/stats/prefix_traffic.h"
+#include "node/stats/stampedes.h"
 
 #define EVERY_MAX       8u  /* misses for one question to the store, before any thinning */
 #define COUNT_EVERY     4u  /* frequent answers for one that is counted, which costs more */
@@ -68,6 +69,7 @@ miss_causes_sample(struct worker *w, const struct command *c)
     uint32_t weight = sampler_take_within(&w->samplers.misses, w->now, every);
     enum key_fate_kind kind = store_explain_miss(w->ctx, c->hash);
 
+    stampedes_count_miss(w, c->hash, weight);
     if (weight >= EVERY_MAX) {
         if ((w->samplers.misses.random >> 32) % COUNT_EVERY != 0) {
             return;

@@ -131,6 +131,23 @@ prefix_traffic_count_miss(struct prefix_traffic *p, struct slice key, unsigned m
     }
 }
 
+void
+prefix_traffic_count_burst(struct prefix_traffic *p, struct slice prefix, bool is_new,
+                           uint32_t stores, usec_t now)
+{
+    if (p->shows_keys && spin_try(&p->lock)) {
+        traffic_age_locked(p, now);
+        p->sampled = now;
+
+        double *own = prefix_tree_of_prefix(p->tree, prefix)->own;
+
+        own[PREFIX_SAMPLES]++;
+        own[PREFIX_BURSTS] += is_new;
+        own[PREFIX_REDUNDANT] += stores;
+        spin_unlock(&p->lock);
+    }
+}
+
 uint32_t
 prefix_traffic_thinning(const struct prefix_traffic *p, bool of_old)
 {

@@ -143,6 +143,13 @@ Test(verdict, statistics_of_one_server_give_its_findings)
     WELL "stats_list stats pools,pools 0,stats_list stats prefixes,keys 9,0:prefix img:,0:keys 9," \
          "0:items 9,0:bytes 900,0:memory_bytes 900,0:writes_per_second 9,1:prefix s:,1:keys 9,"    \
          "1:items 9,1:memory_bytes 100,1:reads_per_second 9,1:evictions_per_second "
+#define BURSTS(options, prefix, bursts, stores)                                                    \
+    WELL "stats_list stats pools,pools 1,p:hits 9,p:options " options                              \
+         ",stats_list stats prefixes,keys 1,0:prefix " prefix                                      \
+         ",0:samples 29,0:store_bursts " #bursts ",0:redundant_stores " #stores
+#define HALF BURSTS("-", "page:", 1, 29)
+#define STAMPEDE(options, prefix)                                                                  \
+    .reply = { BURSTS(options, prefix, 20, 580), WELL USAGE, WELL USAGE }
 
 static const struct {
     const char *names, *words;
@@ -166,6 +173,16 @@ static const struct {
     { "prefix_floods prefix_wasted", "all nodes: img prefix=img: max=45%",
       .reply = { IMAGES "9", WELL USAGE, WELL USAGE } },
     { "", .reply = { IMAGES "0", WELL USAGE, WELL USAGE } },
+    { "prefix_stampede", "about 30 clients", .reply = { HALF, HALF, WELL USAGE } },
+    { "", .reply = { HALF, WELL USAGE, WELL USAGE } },
+    { "", .reply = { BURSTS("-", "page:", 100, 200), WELL USAGE, WELL USAGE } },
+    { "prefix_stampede", "nodes: page prefix=page: refill=300ms", STAMPEDE("-", "page:") },
+    { "prefix_stampede", "nodes: default refill=300ms", STAMPEDE("-", "-") },
+    { "prefix_stampede", "nodes: keys prefix=:1: refill=300ms", STAMPEDE("-", ":1:") },
+    { "prefix_stampede", "give pool p in", STAMPEDE("prefix=page: max=5%", "page:") },
+    { "prefix_stampede", "give pool p in", STAMPEDE("prefix=t:7:", "t:7:") },
+    { "", STAMPEDE("prefix=page: refill=1s", "page:") },
+    { "", STAMPEDE("prefix=page: level=quorum", "page:") },
 };
 
 Test(verdict, replies_of_all_members_give_one_list)

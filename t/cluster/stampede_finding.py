@@ -1,0 +1,145 @@
+#!/usr/bin/python3
+"""Causes stampedes and traffic that resembles them, and reads the advice of "status"."""
+
+import contextlib
+import json
+import os
+import re
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import tap  # noqa: E402
+import tenants  # noqa: E402
+from cluster import Cluster, Node  # noqa: E402
+from server import wait_until  # noqa: E402
+from tenants import User  # noqa: E402
+
+CLIENTS, ROUNDS = 30, 20
+LINE = "add this line to pools_file on all nodes: "
+OPTION = "give pool %s in pools_file on all nodes the option refill=300ms"
+REQUESTS = {"get": b"get %s\r\n", "set": b"set %s 0 0 1\r\nv\r\n", "add": b"add %s 0 0 1\r\nv\r\n"}
+
+
+def play(servers, key, steps, rounds=ROUNDS, between=None):
+    """Deletes the key in each round.  A step is a command, and the number of clients that send it
+    before any client takes the next step."""
+    with contextlib.ExitStack() as stack:
+        conns = [stack.enter_context(servers[i % len(servers)].conn()) for i in range(CLIENTS)]
+        for _ in range(rounds):
+            conns[0].ask(b"delete %s\r\n" % key)
+            for command, clients in steps:
+                for conn in conns[:clients]:
+                    conn.send(REQUESTS[command] % key)
+                for conn in conns[:clients]:
+                    conn.until(b"END\r\n") if command == "get" else conn.line()
+                if between:
+                    between()
+
+
+STAMPEDE = ("get", CLIENTS), ("set", CLIENTS)
+HARMLESS = {
+    b"written:1": [("set", CLIENTS)],
+    b"absent:1": [("get", CLIENTS)],
+    b"lock:1": [("add", CLIENTS)],
+    b"single:1": [("get", 1), ("set", 1)],
+    b"race:1": [("get", 2), ("set", 2)],
+    b"guarded:1": [("get", CLIENTS), ("set", 1)],
+    b"updated:1": [("get", 1), ("set", 1), ("get", CLIENTS), ("set", CLIENTS)],
+}
+
+
+def advice(server):
+    """Returns the finding's text, or "" without one."""
+    code, text = server.ctl("status", "--json")
+    report = json.loads(text)
+    found = [one for one in report["findings"] if one["name"] == "prefix_stampede"]
+    assert code == 0 and all(one["level"] == "note" for one in found), text
+    return "".join(one["text"] for one in found)
+
+
+def shows(server, end, name):
+    said = advice(server)
+    tap.ok(said.endswith(end), name, said)
+    return said
+
+
+def only_a_stampede_gets_advice_that_ends_it():
+    with tenants.files("locks prefix=q: level=quorum\n") as f, \
+            Node(0, f"--pools-file={f.pools}") as node:
+        for key, steps in {**HARMLESS, b"q:1": STAMPEDE}.items():
+            play([node], key, steps)
+            tap.is_(advice(node), "", f"no advice for {key.decode()}")
+        play([node], b"page:17:html", STAMPEDE)
+        said = shows(node, LINE + "page prefix=page: refill=300ms", "a stampede gets a line")
+        tap.ok(re.match(r'about [23]\d clients .* with "page:";', said), "with its size", said)
+        tap.ok(said in " ".join(node.ctl("status")[1].split()), "also in the plain output")
+        f.change(said.split(LINE)[1] + "\n", node)
+        tap.ok(wait_until(lambda: b"refill=300ms" in node.once(b"stats pools\r\n")), "it is valid")
+        tap.is_(advice(node), "", "and ends the advice")
+
+
+def proposal_fits_the_key():
+    pools = "shop prefix=shop:7: reserve=10%\nhome prefix=ho\nready prefix=page:a refill=1ms\n"
+    get_or_set = ("get", CLIENTS), ("add", CLIENTS), ("get", CLIENTS)
+    with tenants.files(pools) as f, \
+            Node(0, f"--pools-file={f.pools}", "--write-levels=s:=all") as node:
+        for key, steps, end in (
+                (b":1:index", get_or_set, LINE + "keys prefix=:1: refill=300ms"),
+                (b"index", STAMPEDE, LINE + "default refill=300ms"),
+                (b"s:1", STAMPEDE, LINE + "s prefix=s: level=all refill=300ms"),
+                (b"shop:7:1", STAMPEDE, OPTION % "shop"),
+                (b"homepage", STAMPEDE, OPTION % "home")):
+            node.once(b"stats reset\r\n")
+            play([node], key, steps, 5)
+            shows(node, end, key.decode())
+        node.once(b"stats reset\r\n")
+        play([node], b"page:about", STAMPEDE, 5)
+        tap.ok(b"redundant_stores 0.0" in (rows := node.once(b"stats prefixes\r\n")) and
+               not re.search(rb"redundant_stores [1-9]", rows), "a pool with refill counts nothing")
+
+
+def other_traffic_neither_hides_nor_feigns_a_stampede():
+    with Node(0, "-t", "1") as node, node.conn() as busy:
+        numbers = iter(range(10**9))
+
+        def traffic():
+            keys = [b"user:%d" % next(numbers) for _ in range(500)]
+            busy.ask(b"get %s\r\n" % b" ".join(keys), b"END\r\n")
+            busy.send(b"".join(b"set %s 0 0 1 noreply\r\nv\r\n" % key for key in keys[:100]))
+
+        for key, steps in HARMLESS.items():
+            play([node], key, steps, between=traffic)
+        tap.is_(advice(node), "", "no advice")
+        play([node], b"page:1", STAMPEDE, between=traffic)
+        shows(node, "page prefix=page: refill=300ms", "a stampede shows")
+
+
+def stampede_through_gateways_shows_everywhere():
+    with Cluster(2) as c, c.gateway() as one, c.gateway("--key-prefix=app:") as team, \
+            c.gateway() as two:
+        c.serves()
+        assert wait_until(lambda: all(g.once(REQUESTS["set"] % b"k") == b"STORED\r\n"
+                                      for g in (one, two, team)))
+        play([one, two], b"page:1", STAMPEDE)
+        for name, server in ("a gateway", one), ("a node", c.node(1)):
+            shows(server, "page prefix=page: refill=300ms", "at " + name)
+        tap.is_(advice(team), "", "a gateway with key_prefix shows no other keys")
+        play([team], b"menu:1", STAMPEDE)
+        shows(team, "app prefix=app:menu: refill=300ms", "its line has the whole prefix")
+
+
+def tenant_sees_only_its_own_stampedes():
+    with tenants.files() as f, Node(0, *f.options) as node:
+        play([User(node, "bank")], b"secret:1", STAMPEDE, 5)
+        for name, sees in ("bank", True), ("shop", False), ("rest", False):
+            rows = User(node, name).say(b"stats prefixes\r\n")
+            tap.is_((b"secret" in rows, bool(re.search(rb"redundant_stores [1-9]", rows))),
+                    (sees, sees), name)
+
+
+if __name__ == "__main__":
+    tap.run([only_a_stampede_gets_advice_that_ends_it, proposal_fits_the_key,
+             other_traffic_neither_hides_nor_feigns_a_stampede,
+             stampede_through_gateways_shows_everywhere, tenant_sees_only_its_own_stampedes])
