@@ -96,8 +96,8 @@ def proposal_fits_the_key():
             shows(node, end, key.decode())
         node.once(b"stats reset\r\n")
         play([node], b"page:about", STAMPEDE, 5)
-        tap.ok(b"redundant_stores 0.0" in (rows := node.once(b"stats prefixes\r\n")) and
-               not re.search(rb"redundant_stores [1-9]", rows), "a pool with refill counts nothing")
+        counts = set(re.findall(rb"store_bursts (\S+)", node.once(b"stats prefixes\r\n")))
+        tap.is_(counts, {b"0.0"}, "a pool with refill counts nothing")
 
 
 def other_traffic_neither_hides_nor_feigns_a_stampede():

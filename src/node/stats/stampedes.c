@@ -46,7 +46,10 @@ prefix_to_propose(const struct pools *pools, struct slice key)
 static bool
 refill_would_help(const struct settings *s, struct slice key)
 {
-    return write_level_of_key(s, key) != WRITE_LEVEL_QUORUM;
+    const struct pools *p = settings_pools(s);
+
+    return write_level_of_key(s, key) != WRITE_LEVEL_QUORUM &&
+           (p == NULL || p->pool[pools_id_of(p, key)].refill == 0);
 }
 
 void
