@@ -8,6 +8,7 @@ import os
 import subprocess
 import sys
 import tempfile
+import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -81,9 +82,31 @@ def unfinished_move_resumes_only_without_writes(gateway, old):
         takeover(gateway, old, "--move", sends(gateway, b"set key 0 0 1\r\n1\r\n") + "; " + end)
         write(old, {b"key": b"2"})
         is_refused(takeover(gateway, old, "--resume", *NEVER), "two caches", end, SPLIT)
-    write(gateway, {b"key": None})
-    gateway.ctl("set", "magpie:takeover", "")
-    tap.is_(takeover(gateway, old, "--move", "true")[0], DONE, "the operator overrides that")
+
+
+def move_that_has_moved_no_client_can_be_mended(gateway, old):
+    for move, status in ("false", FAILED), ("true", SPLIT):
+        gateway.ctl("flush")
+        with Load(lambda _: write(old, {b"key": b"1"})):
+            is_refused(takeover(gateway, old, "--move", move), "add --resume", move, status)
+        write(old, {b"key": b"2"})
+        result = takeover(gateway, old, "--resume", "--move", "echo MENDED")
+        tap.ok(result[0] == DONE and "MENDED" in result[2], "the new command runs", result)
+        tap.is_(read(gateway, [b"key"]), {b"key": b"2"}, "the last value arrives")
+
+
+def remote_client_is_named_or_counted(gateway, _):
+    for idle, status, text in (0, SPLIT, "from tcp:192.0.2.1:7"), (99, DONE, "1 idle connection,"):
+        def answer(line, idle=idle):
+            if line == b"stats conns\r\n":
+                return (b"STAT 9:addr tcp:192.0.2.1:7\r\nSTAT 9:state conn_waiting\r\n"
+                        b"STAT 9:secs_since_last_cmd %d\r\nEND\r\n" % idle)
+            if line.startswith(b"lru_crawler metadump") and idle == 0:
+                time.sleep(2)  # a long listing, beyond the step of the server's clock
+            return {b"mg": b"EN\r\n", b"mn": b"MN\r\n"}.get(line[:2], b"END\r\n")
+
+        gateway.ctl("flush")
+        is_refused(takeover(gateway, Fake(answer), "--move", "true"), text, text, status)
 
 
 def idle_client_is_named(gateway, old):
@@ -162,7 +185,8 @@ def main():
         c.rest()
         for test in (changes_win_over_the_copy, client_that_stays_ends_the_run,
                      interrupted_run_resumes, unfinished_move_resumes_only_without_writes,
-                     idle_client_is_named, slips_are_refused_before_the_move,
+                     move_that_has_moved_no_client_can_be_mended, idle_client_is_named,
+                     remote_client_is_named_or_counted, slips_are_refused_before_the_move,
                      recent_keys_come_first, other_copies_warn):
             if tap.is_wanted(test):
                 tap.is_(gateway.ctl("flush")[0], DONE, "flush")

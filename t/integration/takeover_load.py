@@ -179,6 +179,9 @@ def example_runs_as_printed(net):
         with c.gateway() as local:
             tap.ok("loopback" in takeover(local, old, "--move", "false")[2],
                    "a gateway that clients cannot reach is refused")
+        with Server(program=MEMCACHED) as private:
+            tap.ok("other machines could read" in takeover(gateway, private, "--move", "false")[2],
+                   "a gateway that would open a loopback server to the network is refused")
         os.seteuid(OTHER_USER)  # for the sockets of a local client
         try:
             with old.conn() as idle:

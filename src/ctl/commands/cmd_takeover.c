@@ -39,7 +39,10 @@ struct takeover {
     struct takeover_nodes nodes;
     struct key_recency recency;
     struct old_server old;
-    bool is_split; /* clients use both caches, or may */
+    bool has_moved;         /* this run has run the command */
+    uint64_t writes_before; /* ... when the old server had so many */
+    nsec_t moved_at;        /* by this run, or when it has resumed */
+    bool is_split;          /* clients use both caches, or may */
 };
 
 /* Uses a connection of its own, because replies are due on that of the copy. */
@@ -57,7 +60,7 @@ old_ask(struct takeover *t, struct err_detail *d)
     if (!e && t->old.pid != 0 && t->old.pid != stat_query_number(s, "pid")) {
         e = err_set(d, ERR_DENIED,
                     "another process answers at %s; the old server must keep running, and the "
-                    "move must leave it reachable there",
+                    "move must spare this program's connections; mend that, and add --resume",
                     from->address);
     } else if (!e) {
         t->old = (struct old_server){ stat_query_number(s, "pid"),
@@ -83,8 +86,8 @@ old_watch(struct takeover *t, uint64_t reads_max, struct err_detail *d)
     return !t->is_split ? e
                         : err_set(d, ERR_DENIED,
                                   "%s has got commands after the move, so clients use two caches "
-                                  "and can read outdated values; stop that server, and then "
-                                  "run: magpiectl -s %.50s flush",
+                                  "and can read outdated values; move all clients, stop that "
+                                  "server, and then run: magpiectl -s %.50s flush",
                                   t->run.from.address, t->call->link.address);
 }
 
@@ -145,38 +148,69 @@ command_run(const char *command, struct err_detail *d)
                         "add --resume");
 }
 
-/* Takes the version, and records the old server's writes just before the move. */
+/* Gets takeover_mark.gateway as it is now. */
+static err_t
+gateway_ask(struct takeover *t, uint64_t *ret, struct err_detail *d)
+{
+    struct buf rows = { 0 };
+    err_t e = stat_query_ask(&t->call->link, "stats", &rows, d);
+
+    *ret = (stat_query_number(stat_query_of(&rows), "pid") << 40) +
+           copy_run_writes(stat_query_of(&rows));
+    buf_free(&rows);
+    return e;
+}
+
+/* Takes the version, and records the writes at both ends just before the move. */
 static err_t
 move_begin(struct takeover *t, struct err_detail *d)
 {
     err_t e = takeover_mark_take_version(&t->mark, &t->call->link, d);
 
     e = e ? e : clocks_await(t, d);
+    e = e ? e : gateway_ask(t, &t->mark.gateway, d);
     e = e ? e : old_ask(t, d);
     t->mark.writes = t->old.writes;
     return e ? e : takeover_mark_enter(&t->mark, &t->call->link, TAKEOVER_BEGUN, d);
 }
 
 /* An unfinished move may have sent some clients to the cluster. What they have stored there is
- * outdated if the others have changed it since, and no copy can mend that. */
+ * outdated if the others have changed it since, and no copy can mend that. So one of the two caches
+ * must have had no write. Only a move within one machine is known to lead to this gateway. */
 static err_t
 move_resume(struct takeover *t, struct err_detail *d)
 {
-    const char *server = t->call->link.address;
+    uint64_t gateway = 0;
 
-    t->is_split = t->old.writes != t->mark.writes;
-    if (!t->is_split) {
+    if (t->old.writes == t->mark.writes) {
         return ERR_OK;
     }
-    fprintf(stderr,
-            "magpiectl: if you are sure that no client has moved, run \"magpiectl -s %s set %s "
-            "''\", and start again without --resume\n",
-            server, t->mark.key);
+    err_t e = gateway_ask(t, &gateway, d);
+
+    if (e || (gateway == t->mark.gateway && takeover_check_is_local(&t->call->link) &&
+              takeover_check_is_local(&t->run.from))) {
+        return e ? e : move_begin(t, d);
+    }
+    t->is_split = true;
     return err_set(d, ERR_DENIED,
                    "%.50s has got writes since a move that did not finish, so clients may have "
                    "used two caches; move all clients, stop that server, and then run: "
                    "magpiectl -s %.50s flush",
-                   t->run.from.address, server);
+                   t->run.from.address, t->call->link.address);
+}
+
+/* Lets --resume run the command again, after one that has not moved all clients. */
+static err_t
+move_undo(struct takeover *t, struct err_detail *d)
+{
+    t->mark.writes = t->writes_before;
+    err_t e = takeover_mark_enter(&t->mark, t->run.target.link, TAKEOVER_BEGUN, d);
+
+    return e ? e
+             : err_set(d, ERR_DENIED,
+                       "%s still gets commands after the move, so clients may use two caches; "
+                       "nothing was copied; mend the command of --move, and add --resume",
+                       t->run.from.address);
 }
 
 static err_t
@@ -185,8 +219,10 @@ clients_move(struct takeover *t, struct err_detail *d)
     err_t e = duration_check(t, d);
 
     e = e ? e : t->mark.stage == TAKEOVER_BEGUN ? move_resume(t, d) : move_begin(t, d);
+    t->writes_before = t->mark.writes;
     e = e ? e : command_run(t->call->move, d);
     if (!e) {
+        t->has_moved = true;
         copy_pace_sleep(IN_FLIGHT);
         e = old_ask(t, d);
         t->mark.writes = t->old.writes;
@@ -253,18 +289,44 @@ summary_print(const struct takeover *t, struct err_detail *d)
     return output_end(&s, d);
 }
 
+/* Ends a run that has copied all items. */
+static err_t
+old_leave(struct takeover *t, struct err_detail *d)
+{
+    struct takeover_clients clients;
+    err_t e = takeover_clients_find(&t->run.from, t->moved_at, &clients, d);
+
+    e = e ? e : old_watch(t, UINT64_MAX, d);
+    e = e ? e : summary_print(t, d);
+    if (!e && clients.stayed[0] != '\0') {
+        t->is_split = true;
+        return err_set(d, ERR_DENIED,
+                       "the move has left a client connected to %.50s, from %s; stop that client, "
+                       "and check with --resume that it has written nothing",
+                       t->run.from.address, clients.stayed);
+    }
+    if (!e && clients.doubtful > 0) {
+        fflush(stdout);
+        fprintf(stderr,
+                "magpiectl: stop %s now: it has %u idle connection%s, which the move may "
+                "not have cut\n",
+                t->run.from.address, clients.doubtful, clients.doubtful == 1 ? "" : "s");
+    }
+    return e;
+}
+
 static err_t
 items_copy(struct takeover *t, struct err_detail *d)
 {
+    t->moved_at = clock_nsec();
     err_t e = copy_run_list(&t->run, keys_list, d);
     nsec_t quiet = clock_nsec() - t->old.asked_at;
-    char client[TAKEOVER_CLIENTS_NAME_MAX];
 
     copy_progress_line_clear(&t->run.line);
     copy_pace_sleep(e || quiet > QUIET_MIN ? 0 : QUIET_MIN - quiet);
     e = e ? e : old_watch(t, t->old.reads, d); /* from now on, the copy reads too */
     if (e) {
-        return e;
+        return t->is_split && t->has_moved ? move_undo(t, d) : e;
     }
     if ((t->call->given & SUBCOMMAND_JSON) == 0) {
         puts("moved        the old server gets no more commands");
@@ -273,17 +335,7 @@ items_copy(struct takeover *t, struct err_detail *d)
     t->run.target.check.version = t->mark.version;
     e = copy_run_copy(&t->run, d);
     e = e ? e : batch_guard(&t->run, d); /* flushed copies have passed for changed ones */
-    e = e ? e : takeover_clients_find(&t->run.from, client, d);
-    e = e ? e : old_watch(t, UINT64_MAX, d);
-    e = e ? e : summary_print(t, d);
-    if (!e && client[0] != '\0') {
-        t->is_split = true;
-        return err_set(d, ERR_DENIED,
-                       "the move has left a client connected to %.50s, from %s; stop that client, "
-                       "and check with --resume that it has written nothing",
-                       t->run.from.address, client);
-    }
-    return e;
+    return e ? e : old_leave(t, d);
 }
 
 static err_t

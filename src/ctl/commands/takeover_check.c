@@ -86,6 +86,7 @@ source_name(const struct text_client *l, struct slice settings, struct takeover_
     if (!socket_address(l->link.fd, true, &peer)) {
         snprintf(m->server, sizeof m->server, "%s/%.150s", host, l->address);
     } else if (takeover_check_is_local(l)) {
+        listen = slice_is(listen, "NULL") ? SLICE("*") : listen;
         snprintf(m->server, sizeof m->server, "%s:%u/%.*s", host, peer.port,
                  (int)(listen.len < 100 ? listen.len : 100), listen.len > 0 ? listen.ptr : "");
     } else {
@@ -146,15 +147,26 @@ takeover_check_source(struct text_client *l, struct takeover_mark *m, struct err
     return e ? e : source_mark_refuse(l, m, d);
 }
 
+/* True if no other machine can connect. With a Unix socket, memcached opens no port. */
 static bool
 listens_on_loopback(const struct buf *settings)
 {
-    struct slice listen = stat_rows_find(stat_query_of(settings), "inter");
+    struct slice rows = stat_query_of(settings), listen = stat_rows_find(rows, "inter");
+    bool is_loopback = listen.len > 0;
 
-    return slice_is(listen, "127.0.0.1") || slice_is(listen, "localhost");
+    if (slice_is(listen, "NULL")) {
+        return !stat_rows_says(rows, "domain_socket", "NULL");
+    }
+    while (is_loopback && listen.len > 0) {
+        struct slice one = slice_take(&listen, ',');
+
+        is_loopback = slice_starts(one, SLICE("127.")) || slice_starts(one, SLICE("localhost")) ||
+                      slice_starts(one, SLICE("[::1]")) || slice_is(one, "::1");
+    }
+    return is_loopback;
 }
 
-/* True for memcached's default, too. With a Unix socket, it opens no port. */
+/* True for memcached's default, too. */
 static bool
 listens_everywhere(const struct buf *settings)
 {
@@ -185,6 +197,12 @@ takeover_check_gateway(struct subcommand_call *c, struct text_client *old, struc
         e = err_set(d, ERR_DENIED,
                     "%s listens only on loopback, so clients on other machines would be refused; "
                     "change its setting listen",
+                    c->link.address);
+    } else if (!e && listens_on_loopback(&theirs) && listens_everywhere(&rows) &&
+               takeover_check_is_local(&c->link)) {
+        e = err_set(d, ERR_DENIED,
+                    "%s listens on all addresses, so other machines could read what the old server "
+                    "keeps to this one; give it \"listen = 127.0.0.1\"",
                     c->link.address);
     }
     buf_free(&rows);
@@ -224,8 +242,8 @@ takeover_check_target(struct subcommand_call *c, struct takeover_mark *m, struct
     return e || !has_keys
                ? e
                : err_set(d, ERR_DENIED,
-                         "the cluster has keys that may be outdated, as after a trial; "
-                         "run \"magpiectl -s %.40s flush\"; if moved clients already use "
+                         "the cluster has keys that may be outdated, as after a trial; stop "
+                         "shadow, and run \"magpiectl -s %.40s flush\"; if moved clients use "
                          "it, then also \"magpiectl -s %.40s set %.40s ''\"",
                          c->link.address, c->link.address, m->key);
 }

@@ -21,7 +21,8 @@ bool takeover_check_is_local(const struct text_client *l);
 /* Fails unless the old server's keys can be copied safely. Sets m->server to its name. */
 MUST_CHECK err_t takeover_check_source(struct text_client *l, struct takeover_mark *m,
                                        struct err_detail *d);
-/* Fails if the old server's clients could not find their keys at the call's server. */
+/* Fails if the old server's clients could not find their keys at the call's server, or if more
+ * machines could. */
 MUST_CHECK err_t takeover_check_gateway(struct subcommand_call *c, struct text_client *old,
                                         struct err_detail *d);
 /* Reads the mark. Fails if the target may hold outdated values, or if the options do not fit the

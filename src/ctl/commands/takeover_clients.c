@@ -11,6 +11,7 @@
 
 #define POLLS       10
 #define POLL_PERIOD (NSEC_PER_SEC / 10)
+#define CLOCK_SLACK INT64_C(1) /* seconds; memcached's clock advances in such steps */
 #define ESTABLISHED "01"
 
 /* The columns of /proc/net/tcp. */
@@ -80,42 +81,54 @@ client_is_spared(const char *name, bool is_server_local)
                         table_has_own("/proc/net/tcp6", &client));
 }
 
-/* Each connection in "stats conns" has the rows N:addr, N:listen_addr and N:state, in this order.
- * A client on a Unix socket has no address of its own. */
+/* Each connection in "stats conns" has the rows N:addr, N:listen_addr, N:state and
+ * N:secs_since_last_cmd, in this order. A client on a Unix socket has no address of its own. */
 static void
-client_find(struct slice rows, bool is_server_local, char ret[TAKEOVER_CLIENTS_NAME_MAX])
+clients_read(struct slice rows, bool is_server_local, nsec_t since_move,
+             struct takeover_clients *ret)
 {
     struct slice name, value;
-    bool has_seen_own = false;
+    bool has_seen_own = false, is_client = false;
+    uint32_t idle;
 
+    ret->doubtful = 0;
     while (stat_rows_next(&rows, &name, &value)) {
         (void)slice_take(&name, ':');
         if (slice_is(name, "addr") || slice_starts(value, SLICE("unix:"))) {
-            snprintf(ret, TAKEOVER_CLIENTS_NAME_MAX, "%.*s", (int)value.len, value.ptr);
-        } else if (!slice_is(name, "state") || slice_is(value, "conn_listening")) {
-            continue;
-        } else if (!has_seen_own && slice_is(value, "conn_parse_cmd")) {
-            has_seen_own = true;
-        } else if (client_is_spared(ret, is_server_local)) {
-            return;
+            snprintf(ret->stayed, sizeof ret->stayed, "%.*s", (int)value.len, value.ptr);
+        } else if (slice_is(name, "state")) {
+            bool is_own = !has_seen_own && slice_is(value, "conn_parse_cmd");
+
+            has_seen_own |= is_own;
+            is_client = !is_own && !slice_is(value, "conn_listening") &&
+                        strncmp(ret->stayed, "udp", 3) != 0;
+        } else if (is_client && slice_is(name, "secs_since_last_cmd")) {
+            if (client_is_spared(ret->stayed, is_server_local) ||
+                (num_parse_u32(value, &idle) && idle + CLOCK_SLACK < since_move / NSEC_PER_SEC)) {
+                return;
+            }
+            ret->doubtful++;
         }
     }
-    ret[0] = '\0';
+    ret->stayed[0] = '\0';
 }
 
 err_t
-takeover_clients_find(struct text_client *old, char ret[TAKEOVER_CLIENTS_NAME_MAX],
+takeover_clients_find(struct text_client *old, nsec_t moved_at, struct takeover_clients *ret,
                       struct err_detail *d)
 {
     struct buf rows = { 0 };
     err_t e = copy_target_greet(old, d);
 
-    ret[0] = '\0';
-    for (unsigned polls = 0; !e && (polls == 0 || ret[0] != '\0') && polls < POLLS; polls++) {
+    *ret = (struct takeover_clients){ .stayed = "" };
+    for (unsigned polls = 0; !e && (polls == 0 || ret->stayed[0] != '\0') && polls < POLLS;
+         polls++) {
         copy_pace_sleep(polls > 0 ? POLL_PERIOD : 0);
         rows.len = 0;
+        nsec_t since_move = clock_nsec() - moved_at;
+
         e = stat_query_ask(old, "stats conns", &rows, d);
-        client_find(stat_query_of(&rows), takeover_check_is_local(old), ret);
+        clients_read(stat_query_of(&rows), takeover_check_is_local(old), since_move, ret);
     }
     buf_free(&rows);
     return e;

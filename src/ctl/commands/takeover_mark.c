@@ -25,7 +25,8 @@ line_take(struct takeover_mark *m, struct slice line)
     }
     bool is_whole = num_parse_u64(server_request_word(line, 1), &m->version) &&
                     num_parse_u64(server_request_word(line, 2), &m->time) &&
-                    num_parse_u64(server_request_word(line, 3), &m->writes);
+                    num_parse_u64(server_request_word(line, 3), &m->writes) &&
+                    num_parse_u64(server_request_word(line, 5), &m->gateway);
 
     m->version = is_whole ? m->version : 0;
     m->stage = slice_is(server_request_word(line, 4), "moved") ? TAKEOVER_MOVED : TAKEOVER_BEGUN;
@@ -88,11 +89,12 @@ err_t
 takeover_mark_enter(struct takeover_mark *m, struct text_client *l, enum takeover_stage stage,
                     struct err_detail *d)
 {
-    char line[sizeof m->server + 80];
+    char line[sizeof m->server + 100];
     uint64_t ignored;
 
-    snprintf(line, sizeof line, "%s %" PRIu64 " %" PRIu64 " %" PRIu64 " %s\n", m->server,
-             m->version, m->time, m->writes, stage == TAKEOVER_MOVED ? "moved" : "begun");
+    snprintf(line, sizeof line, "%s %" PRIu64 " %" PRIu64 " %" PRIu64 " %s %" PRIu64 "\n",
+             m->server, m->version, m->time, m->writes, stage == TAKEOVER_MOVED ? "moved" : "begun",
+             ++m->gateway);
     err_t e = text_append(m, l, line, &ignored, d);
 
     m->stage = e ? m->stage : stage;

@@ -1,7 +1,7 @@
 /*
  * takeover_mark.h - keeps the record of takeovers in a key of the target cluster.
  *
- * The value has lines "SERVER VERSION TIME WRITES begun|moved". They are only appended, so
+ * The value has lines "SERVER VERSION TIME WRITES begun|moved GATEWAY". They are only appended, so
  * takeovers may run side by side, and a server's last line counts. A flush removes the record with
  * the copies.
  * Tested in t/cluster/takeover.py.
@@ -26,6 +26,9 @@ struct takeover_mark {
     uint64_t version; /* from before the move */
     uint64_t time;    /* Unix time of that version */
     uint64_t writes;  /* the server's copy_run_writes() at the start of this stage */
+    /* Identifies the gateway's process, plus its writes before the move and those to this record.
+     * So it stays true until a client writes through that gateway. */
+    uint64_t gateway;
 };
 
 /* All return ERR_IO if the cluster cannot serve the key now. */
