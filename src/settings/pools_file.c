@@ -250,8 +250,8 @@ option_set(struct parser *p, unsigned id, enum option option, struct slice value
     } else if (option == NEAR && !time_parse(value, POOLS_FILE_NEAR_MAX, &pool->near)) {
         error_add(p, "near: expected a time from 1ms to 1h, such as 1s");
     } else if (option == REFILL && !time_parse(value, POOLS_REFILL_MAX, &pool->refill)) {
-        error_add(p, "refill: expected a time from 1ms to 800ms, such as 300ms; a longer wait "
-                     "would outlast a client's timeout of 1 s");
+        error_add(p, "refill: expected a time from 1ms to 800ms, such as 300ms; the limit leaves "
+                     "room within a client's timeout of 1 s");
     }
 }
 

@@ -29,7 +29,7 @@ from tenant_gateways import (FOREIGN, OTHERS, OWN, SHARED, as_cluster, as_shop, 
                              cluster, derive, stores)
 from tenants import User  # noqa: E402
 
-OPEN_FRAMES = {"COMMANDS", "PART", "PING", "PULL"}
+OPEN_FRAMES = {"COMMANDS", "PART", "PING", "PULL", "AWAIT"}
 CLOSED_FRAMES = {"ANSWERS", "PONG", "RECORDS", "MERGED", "RESYNC", "LATER", "HOT", "OFFER",
                  "VERDICTS", "FLOORS", "REMOVALS", "LOOKUP", "FOUND", "VIEW", "EVENTS"}
 OPEN_PURPOSES, CLOSED_PURPOSES = {"DATA", "SYNC", "TEXT", "RELAY", "ECHO"}, {"PROBE"}
@@ -80,7 +80,8 @@ def frames(node):
     """A closed frame ends the link, though the cluster's key may send the same bytes."""
     page = struct.pack("<q32x", 1)
     bodies = {"COMMANDS": command(OPS["GET"][0], OWN), "RECORDS": page[:16],
-              "RESYNC": struct.pack("<QQ16x", 0, 77), "OFFER": page + struct.pack("<QQ", 77, 1)}
+              "RESYNC": struct.pack("<QQ16x", 0, 77), "OFFER": page + struct.pack("<QQ", 77, 1),
+              "AWAIT": OWN}
 
     def survives(link, name):
         with link:

@@ -158,7 +158,9 @@ cmd_keys_get(struct subcommand_call *c, enum subcommand_exit *ret, struct err_de
     struct output s;
     err_t e = key_check(c, d);
 
-    e = e ? e : server_request_line(&c->link, &line, d, "mg %s v f t c%s", c->argv[0], key_flag(c));
+    /* R0 wins nothing, and keeps a pool with refill from waiting for this reader's write. */
+    e = e ? e
+          : server_request_line(&c->link, &line, d, "mg %s v f t c R0%s", c->argv[0], key_flag(c));
     if (!e && slice_is(line, "EN")) {
         return key_missing(c, ret);
     }

@@ -16,6 +16,18 @@ hit_reply(const struct store_hit *h, struct reply *r)
     r->pinned = h->pinned;
 }
 
+__attribute__((noinline)) void
+exec_miss_refill(struct exec_ctx *x, const struct command *c, enum store_found found,
+                 struct reply *r, const struct pool *pool)
+{
+    if (refill_miss(x, c, pool, r)) {
+        exec_count_pool(x->worker, c, found);
+        exec_count_miss(x->worker, c, found);
+    } else {
+        x->trace.looked = false;
+    }
+}
+
 void
 exec_get(struct exec_ctx *x, const struct command *c, struct reply *r)
 {

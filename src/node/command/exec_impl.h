@@ -149,6 +149,21 @@ exec_count_get(struct worker *w, const struct command *c, enum store_found found
     exec_count_gone(w, found);
 }
 
+/* exec_basic.c: the slow path of exec_miss(), for a pool with refill. */
+void exec_miss_refill(struct exec_ctx *x, const struct command *c, enum store_found found,
+                      struct reply *r, const struct pool *pool);
+
+/* Counts a miss, except for its pool. */
+static inline __attribute__((always_inline)) void
+exec_count_miss(struct worker *w, const struct command *c, enum store_found found)
+{
+    metric_add(&w->metrics, M_CMD_GET, 1);
+    metric_add(&w->metrics, M_GET_MISSES, 1);
+    exec_count_gone(w, found);
+    miss_causes_count(w, c);
+    replica_heat_read(w, c, 0);
+}
+
 /* A read without touch that has found nothing. It looks up the key's pool only once. */
 static inline __attribute__((always_inline)) void
 exec_miss(struct exec_ctx *x, const struct command *c, enum store_found found, struct reply *r)
@@ -160,17 +175,13 @@ exec_miss(struct exec_ctx *x, const struct command *c, enum store_found found, s
     if (p != NULL) {
         unsigned id = pools_id_of(p, c->key);
 
-        if (p->pool[id].refill > 0 && !refill_miss(x, c, &p->pool[id], r)) {
-            x->trace.looked = false;
+        if (__builtin_expect(p->has_refill && p->pool[id].refill > 0, 0)) {
+            exec_miss_refill(x, c, found, r, &p->pool[id]);
             return;
         }
         pool_counts_add(w->pool_counts, id, POOL_MISSES);
     }
-    metric_add(&w->metrics, M_CMD_GET, 1);
-    metric_add(&w->metrics, M_GET_MISSES, 1);
-    exec_count_gone(w, found);
-    miss_causes_count(w, c);
-    replica_heat_read(w, c, 0);
+    exec_count_miss(w, c, found);
 }
 
 /* A retrieval that has found a stub, with its metadata in *r. flash_reply.h counts it. */

@@ -8,9 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define AHEAD_MAX (4 * CLAIM_TICK)
+
 struct refill_wait {
     struct claim_wait wait;
-    usec_t claimed;   /* refill_claimed_at(), for a blocked client */
+    uint64_t rank;    /* refill_rank(), for a blocked client */
     uint64_t request; /* the id of a PEER_AWAIT */
     uint8_t key_len;
     char key[KEY_MAX];
@@ -55,7 +57,8 @@ reader_begin(struct client *d, const struct reply_claim *claim)
         d->refill->id = ++w->refill_readers * NODE_WORKERS_MAX + w->index;
     }
     if (d->refill != NULL && d->refill->until == 0) {
-        usec_t time = d->refill->left > 0 ? d->refill->left : claim->refill_usec + CLAIM_TICK;
+        usec_t time =
+            d->refill->left > 0 ? d->refill->left : claim->refill_usec + CLAIM_TICK + AHEAD_MAX;
 
         d->refill->until = w->now + time;
     }
@@ -66,7 +69,7 @@ bool
 refill_hold(struct client *d, const struct command *c, const struct reply_claim *claim)
 {
     struct worker *w = d->worker;
-    usec_t claimed = refill_claimed_at(claim);
+    uint64_t rank = refill_rank(claim);
     uint64_t unused;
 
     if (!reader_begin(d, claim) ||
@@ -75,11 +78,11 @@ refill_hold(struct client *d, const struct command *c, const struct reply_claim 
                           w->now + claim->refill_usec, &unused) == REFILL_TABLE_NOTHING) {
         return false;
     }
-    d->refill->claimed = refill_has_precedence(d, claimed) ? d->refill->claimed : claimed;
+    d->refill->rank = refill_has_precedence(d, rank) ? d->refill->rank : rank;
     if (d->blocked == BLOCKED_REFILL) {
         struct refill_wait *own = (struct refill_wait *)client_find_deferred(d, DEFERRED_CLAIM);
 
-        if (refill_has_precedence(d, own->claimed)) {
+        if (refill_has_precedence(d, own->rank)) {
             own->wait.on_end = claim_wait_unblock;
             claim_wait_cut(&own->wait, w->now);
         }
@@ -96,7 +99,7 @@ refill_wait_limit(struct client *d, const struct command *c, const struct reply_
     uint64_t unused;
 
     if (d->is_datagram || (read_is_http(d, c) && slice_is(c->meta.opaque, "0")) ||
-        !reader_begin(d, claim) || refill_has_precedence(d, refill_claimed_at(claim)) ||
+        !reader_begin(d, claim) || refill_has_precedence(d, refill_rank(claim)) ||
         refill_table_find(w->node->refills, holder_hash(d, c, claim), w->now, &unused)) {
         return 0;
     }
@@ -226,12 +229,12 @@ refill_serve(struct client *peer, const struct peer_frame *f, struct slice key)
     struct worker *w = peer->worker;
     usec_t time = f->wait_usec < POOLS_REFILL_MAX ? f->wait_usec : POOLS_REFILL_MAX;
 
-    if (key.len == 0 || key.len > KEY_MAX || claim_deadline(f->word) == 0 ||
-        (f->word & (CLAIM_BARRED | CLAIM_VACANT)) != 0) {
+    if (key.len == 0 || key.len > KEY_MAX) {
         return false;
     }
-    if (!tenant_reads(tenant_follow(peer->tenant), key)) {
-        return true; /* the sender reads again at its deadline, and is refused */
+    if (claim_deadline(f->word) == 0 || (f->word & (CLAIM_BARRED | CLAIM_VACANT)) != 0 ||
+        !tenant_reads(tenant_follow(peer->tenant), key)) {
+        return true; /* the sender reads again at its deadline */
     }
     if (f->flags & PEER_DROP) {
         claim_drop(w, key, f->word);
@@ -272,10 +275,19 @@ client_block(struct client *d, const struct command *c, const struct reply_claim
         until > d->worker->now ? wait_begin(d, c->key, claim->word, until) : NULL;
 
     if (own != NULL) {
-        own->claimed = refill_claimed_at(claim);
+        own->rank = refill_rank(claim);
         blocked_begin(d, BLOCKED_REFILL);
     }
     return own != NULL;
+}
+
+/* Gives each claim of a worker its own tick, so that refill_rank() follows the order of misses. */
+static usec_t
+claim_start(const struct worker *w)
+{
+    usec_t next = w->refill_claimed + CLAIM_TICK, most = w->now + AHEAD_MAX;
+
+    return next < w->now ? w->now : next < most ? next : most;
 }
 
 bool
@@ -283,11 +295,14 @@ refill_miss(struct exec_ctx *x, const struct command *c, const struct pool *pool
 {
     struct worker *w = x->worker;
     struct reply_claim claim = { .refill_usec = (uint32_t)pool->refill };
-    enum refill_table_result result = read_is_plain(c)
-                                          ? refill_table_miss(w->node->refills, c->hash, w->now,
-                                                              w->now + pool->refill, &claim.word)
-                                          : REFILL_TABLE_NOTHING;
+    enum refill_table_result result =
+        read_is_plain(c) ? refill_table_miss(w->node->refills, c->hash, w->now,
+                                             claim_start(w) + pool->refill, &claim.word)
+                         : REFILL_TABLE_NOTHING;
 
+    if (result == REFILL_TABLE_TAKEN) {
+        w->refill_claimed = claim_start(w);
+    }
     if (result == REFILL_TABLE_TAKEN && worker_has_value(w, c->key, c->hash)) {
         /* The write has come between the lookup and the claim, so no other will end it. */
         claim_drop(w, c->key, claim.word);

@@ -57,10 +57,10 @@ refill_stored(struct worker *w, const struct store_txn *t)
 
 /* What a client's current input has met. */
 struct refill_reader {
-    uint64_t id;    /* in this process */
-    usec_t until;   /* it waits no longer for any claim; 0: not set yet */
-    usec_t left;    /* of that time, while its primary fails over; else 0 */
-    usec_t claimed; /* when its oldest claim began; 0: it has none */
+    uint64_t id;   /* in this process */
+    usec_t until;  /* it waits no longer for any claim; 0: not set yet */
+    usec_t left;   /* of that time, while its primary fails over; else 0 */
+    uint64_t rank; /* of its oldest claim; 0: it has none */
 };
 
 /* Notes that the client has taken the claim. Returns false if it must give the claim back. */
@@ -69,18 +69,20 @@ bool refill_hold(struct client *d, const struct command *c, const struct reply_c
 usec_t refill_wait_limit(struct client *d, const struct command *c,
                          const struct reply_claim *claim);
 
-/* True if the client holds a claim from before that time. */
+/* True if the client holds a claim of a lower refill_rank(). */
 static inline bool
-refill_has_precedence(const struct client *d, usec_t claimed)
+refill_has_precedence(const struct client *d, uint64_t rank)
 {
-    return d->refill->claimed != 0 && d->refill->claimed < claimed;
+    return d->refill->rank != 0 && d->refill->rank < rank;
 }
 
-/* Returns when the claim began, by the clock of its primary. All processes get the same order. */
-static inline usec_t
-refill_claimed_at(const struct reply_claim *claim)
+/* Returns a number that orders claims by their start, the same in all processes. It is not 0. */
+static inline uint64_t
+refill_rank(const struct reply_claim *claim)
 {
-    return claim_deadline(claim->word) - claim->refill_usec;
+    uint64_t tick = (claim->word >> CLAIM_SHIFT) - claim->refill_usec / CLAIM_TICK;
+
+    return tick << CLAIM_SHIFT | (claim->word & CLAIM_TAG) << 1 | 1;
 }
 
 /* Call when n bytes have been added to the client's input. */
@@ -88,6 +90,6 @@ static inline void
 refill_on_input(struct client *d, size_t n)
 {
     if (__builtin_expect(d->refill != NULL, 0) && d->in.rest.len == n && !d->deferred) {
-        d->refill->until = d->refill->left = d->refill->claimed = 0;
+        *d->refill = (struct refill_reader){ .id = d->refill->id };
     }
 }

@@ -163,6 +163,7 @@ struct worker {
     struct slice          key_prefix; /* that setting: node/session/prefixed_batch.h */
     struct claim_waits    claims;
     uint64_t              refill_readers; /* clients that have met a claim: refill.h */
+    usec_t                refill_claimed; /* when the last claim began */
 };
 
 /* Returns the session that uses rx and tx, or NULL. Set by session.c. Any thread. */

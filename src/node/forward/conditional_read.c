@@ -1,7 +1,7 @@
 #include "node/forward/conditional_read.h"
+#include "base/hash.h"
 #include "node/core/claim_wait.h"
 #include "node/core/near_table.h"
-#include "base/hash.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
 #include "store/replica/kept_values.h"

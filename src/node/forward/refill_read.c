@@ -101,7 +101,7 @@ waits_review(struct client *d)
         struct request *r = (struct request *)at;
 
         if (at->reason == DEFERRED_FORWARD && r->kind == REQUEST_WAITING && r->link != NULL &&
-            refill_has_precedence(d, r->claimed)) {
+            refill_has_precedence(d, r->rank)) {
             wait_end(r);
         }
     }
@@ -118,7 +118,7 @@ read_wait(struct request *r, unsigned i, const struct command *c, const struct r
     struct peer_frame await = { .word = claim->word };
 
     if (one != NULL) {
-        one->claimed = refill_claimed_at(claim);
+        one->rank = refill_rank(claim);
         await.id = one->id;
         await.wait_usec = (uint32_t)(until - now);
     }

@@ -105,7 +105,7 @@ struct request {
             uint16_t        join_index;  /* COALESCED: which reply it shares */
             union {
                 struct request *join_next; /* COALESCED: in the list of joiners */
-                usec_t          claimed;   /* WAITING: refill_claimed_at() */
+                uint64_t        rank;      /* WAITING: refill_rank() */
             };
             /* the reserved replies; NULL once filled */
             struct replyq_segment *slot[BATCH_MAX];

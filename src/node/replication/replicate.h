@@ -55,6 +55,7 @@ static inline void
 replicate_unlock_touched(struct exec_ctx *x, struct store_txn *t, bool ends_key)
 {
     if (__builtin_expect(x->worker->replicates, 0) && t->changed) {
+        refill_stored(x->worker, t); /* mg N */
         replicate_touch(x, t);
     } else if (t->old || ends_key || store_has_been_full(store_of(t->ctx))) {
         replicate_unlock(x, t);

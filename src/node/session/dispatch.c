@@ -321,38 +321,44 @@ batch_read_ahead(struct client *client, unsigned from, unsigned n)
     }
 }
 
+/* Ends a batch before its i-th command. Returns the commands that are done. */
+static __attribute__((noinline)) unsigned
+batch_stop(struct client *client, unsigned i, unsigned n)
+{
+    if (client->blocked == BLOCKED_REFILL) {
+        i--; /* that read has run without a reply, so that no hit pays for a check */
+    } else if (client->blocked == BLOCKED_FLASH_VALUE) {
+        batch_read_ahead(client, i + 1, n);
+    }
+    batch_put_back(client, i);
+    return i;
+}
+
 /* Executes in order and returns the count. The rest goes back to the input. */
 static unsigned
 batch_execute(struct client *client, unsigned n, enum batch_end end)
 {
     struct worker *w = client->worker;
-    unsigned streamed = end == BATCH_STREAM ? n - 1 : n, i = 0;
+    unsigned streamed = end == BATCH_STREAM ? n - 1 : n;
     struct exec_ctx x;
 
     exec_ctx_init(&x, client);
     w->wal_waits.passed = false;
-    for (; i < n; i++) {
+    for (unsigned i = 0; i < n; i++) {
         struct command *c = &w->batch[i];
 
         if (!client_has_room(client) || client->dump || client->blocked != BLOCKED_NONE ||
             !time_slice_admit(&w->time_slice, c->op) ||
             !(i == streamed ? dispatch_upload(&x, c, &w->marks[i])
                             : dispatch_command(client, &x, c, &w->marks[i]))) {
-            break;
+            return batch_stop(client, i, n);
         }
         if (client->closing || client->watcher) {
             return i + 1;
         }
     }
-    if (client->blocked == BLOCKED_REFILL) {
-        i--; /* that read has run without a reply, so that no hit pays for a check */
-    }
-    if (i < n) {
-        if (client->blocked == BLOCKED_FLASH_VALUE) {
-            batch_read_ahead(client, i + 1, n);
-        }
-        batch_put_back(client, i);
-        return i;
+    if (__builtin_expect(client->blocked == BLOCKED_REFILL, 0)) {
+        return batch_stop(client, n, n);
     }
     if (end == BATCH_CLOSE && !client->dump) {
         client->closing = true;

@@ -179,7 +179,7 @@ session_poll(struct worker *w)
     if (worker_first_blocked(w, BLOCKED_BUFFER)) {
         session_memory_poll(w);
     }
-    if (claim_wait_due(w) <= w->now) {
+    if (w->claims.first && claim_wait_due(w) <= w->now) {
         claim_wait_poll(w);
     }
     if (w->member_waits) {

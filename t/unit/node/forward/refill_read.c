@@ -263,6 +263,20 @@ Test(refill_read, two_multigets_do_not_wait_for_each_other)
     cr_expect(says(&first[PRIMARY], SET, "STORED\r\n") && got(&first[OTHER], HIT));
 }
 
+Test(refill_read, claims_of_the_same_moment_have_an_order)
+{
+    m.held[PRIMARY][OTHER] = m.held[OTHER][PRIMARY] = true;
+    send_only(&first[PRIMARY], "get $ @\r\n");
+    send_only(&first[OTHER], "get @ $\r\n");
+    m.held[PRIMARY][OTHER] = m.held[OTHER][PRIMARY] = false;
+    cr_expect(eq(int, got(&first[PRIMARY], MISS) + got(&first[OTHER], MISS), 1));
+    for (unsigned i = 0; i < 8; i++) {
+        keys_renew();
+        cr_expect(says(&second[GATEWAY], GET, MISS) && says(&second[OTHER], "get # @\r\n", ""));
+        cr_expect(says(&second[GATEWAY], SET, "STORED\r\n") && got(&second[OTHER], HIT), "%u", i);
+    }
+}
+
 Test(refill_read, read_never_sees_a_later_write_of_its_pipeline)
 {
     for (unsigned i = 0; i < NODES; i++) {
