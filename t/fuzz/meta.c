@@ -129,7 +129,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     memcpy(&r.cas, bytes + 6, 8);
     memcpy(&r.number, bytes + 8, 8);
     for (unsigned code = 0; code < REPLIES; code++) {
-        if (code == RPL_VERSION || code == RPL_ON_FLASH ||
+        if (code == RPL_VERSION || code == RPL_ON_FLASH || code == RPL_CLAIMED ||
             (c.op == OP_ERROR && code != (unsigned)c.error)) {
             continue;
         }

@@ -126,7 +126,8 @@ check_answer(const struct command *c, enum reply_code code)
     char out[PROTO_HEAD_MAX];
     size_t n;
 
-    if (c->protocol != PROTO_TEXT || code == RPL_DONE || code == RPL_ON_FLASH) {
+    if (c->protocol != PROTO_TEXT || code == RPL_DONE || code == RPL_ON_FLASH ||
+        code == RPL_CLAIMED) {
         return; /* which only the meta protocol can say */
     }
     n = text_write_head(c, &r, out);

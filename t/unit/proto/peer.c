@@ -205,7 +205,7 @@ Test(peer, unknown_or_oversized_frames_are_refused)
     char out[PEER_HEADER];
 
     for (int type = 0; type < 256; type++) {
-        bool good = type >= PEER_COMMANDS && type <= PEER_EVENTS;
+        bool good = type >= PEER_COMMANDS && type <= PEER_AWAIT;
 
         f.type = (enum peer_type)type;
         f.body_len = 0;
