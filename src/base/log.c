@@ -198,14 +198,10 @@ line_text(struct line *l, enum log_level level, enum log_form form, struct slice
           const struct log_field *field, size_t count)
 {
     const char *program = atomic_load_explicit(&log_program, memory_order_relaxed);
-    const struct slice warning = SLICE("warning: ");
 
     if (form == LOG_FORM_DATED) {
         line_time(l);
         line_print(l, " %s ", level_name(level));
-        if (slice_starts(message, warning)) {
-            message = slice_from(message, warning.len); /* the level says so already */
-        }
     } else if (!log_to_journal() && program != NULL) {
         line_print(l, "%s: ", program);
     }

@@ -110,8 +110,6 @@ Test(log, a_line_with_fields_in_each_form)
     log_set_output(LOG_FORM_DATED, take);
     log_fields(LOG_LEVEL_WARNING, field, 2, "slow: it took long");
     cr_expect_str_eq(taken + TIME_LEN, " warning slow: it took long key=\"a b\\x0a\" us=12\n");
-    log_line(LOG_LEVEL_WARNING, "warning: no TLS");
-    cr_expect_str_eq(taken + TIME_LEN, " warning no TLS\n");
     log_fields(LOG_LEVEL_NOTICE, NULL, 0, "slow: no more");
     cr_expect_str_eq(taken + TIME_LEN, " notice slow: no more\n");
     log_set_output(LOG_FORM_JSON, take);
