@@ -375,10 +375,9 @@ store_absence_version(const struct store_ctx *c)
 }
 
 uint64_t
-store_last_version(struct store_ctx *c)
+store_highest_version(struct store *s)
 {
-    struct store *s = c->store;
-    uint64_t v = num_max_u64(c->wall, atomic_load_explicit(&s->removed, memory_order_relaxed));
+    uint64_t v = atomic_load_explicit(&s->removed, memory_order_relaxed);
 
     spin_lock(&s->ctx_lock);
     for (unsigned i = 0; i < STORE_CTX_MAX; i++) {
@@ -388,6 +387,12 @@ store_last_version(struct store_ctx *c)
     }
     spin_unlock(&s->ctx_lock);
     return v;
+}
+
+uint64_t
+store_last_version(struct store_ctx *c)
+{
+    return num_max_u64(c->wall, store_highest_version(c->store));
 }
 
 uint64_t

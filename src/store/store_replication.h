@@ -215,6 +215,8 @@ uint64_t store_settled_version(const struct store_ctx *c);
 uint64_t store_absence_version(const struct store_ctx *c);
 /* Returns an upper bound of all versions issued so far. */
 uint64_t store_last_version(struct store_ctx *c);
+/* Returns an upper bound of the versions of its records, whatever the time is. Any thread. */
+uint64_t store_highest_version(struct store *s);
 /* Makes this ctx's future versions exceed this one. If it is ahead of the local clock, all
  * threads follow after the next store_turn(). Ignored beyond config.clock_ahead_max. */
 void store_observe_version(struct store_ctx *c, uint64_t version);

@@ -23,6 +23,7 @@
 #include "membership/step/membership_sync.h"
 #include "node/core/node.h"
 #include "proto/gossip_codec.h"
+#include "store/store_replication.h"
 
 #include <assert.h>
 
@@ -48,6 +49,9 @@ ring_read(struct membership *c, usec_t until, struct slice saved_ring, usec_t no
 
     assert(c->due == 0 && until > 0);
     membership_self_init(c, now); /* loading the records may have taken long */
+    if (c->node) {
+        c->node->restored_until = store_highest_version(c->node->store);
+    }
     while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
         if (m.kind == GOSSIP_CONFIG) {
             membership_config_restore(c, m.config);

@@ -29,11 +29,11 @@ revival_as_of(const struct worker *w, struct slice key)
 }
 
 static void
-value_give_up(void *arg, const struct store_record *r)
+outdated_value_drop(void *arg, const struct store_record *r)
 {
     struct worker *w = arg;
 
-    if (!r->tombstone) {
+    if (last_stop_outdates(w, r)) {
         store_drop_unverified(w->ctx, r->key, store_hash(r->key), r->version);
         metric_add(&w->metrics, M_OFFERS_OUTDATED, 1);
     }
@@ -46,9 +46,7 @@ handoff_revive(struct worker *w, struct slice key, uint64_t hash)
     if (store_unverified(w->node->store) == 0 || worker_has_value(w, key, hash)) {
         return;
     }
-    if (last_stop_outdates(w, key, hash)) {
-        store_show(w->ctx, hash, STORE_UNVERIFIED | STORE_NO_VALUES, value_give_up, w);
-    }
+    store_show(w->ctx, hash, STORE_UNVERIFIED | STORE_NO_VALUES, outdated_value_drop, w);
     if (store_revive(w->ctx, key, hash, revival_as_of(w, key))) {
         replicate_relay_stored(w, hash);
     }
@@ -340,10 +338,10 @@ walk_record(void *arg, const struct store_record *r)
     if (v->part == VIEW_PART_PRIORITY && worker_level_of(w, r->key) == WRITE_LEVEL_ONE) {
         return;
     }
-    if (!r->tombstone && last_stop_outdates(w, r->key, hash)) {
+    if (last_stop_outdates(w, r)) {
         /* The repair after the early walk may still need it, to delete an even older value. */
         if (p->offers->stage != HANDOFF_EARLY) {
-            value_give_up(w, r);
+            outdated_value_drop(w, r);
         }
         return;
     }

@@ -15,21 +15,24 @@ last_stop_as_of(const struct worker *w, struct slice key)
 }
 
 bool
-last_stop_outdates(const struct worker *w, struct slice key, uint64_t hash)
+last_stop_outdates(const struct worker *w, const struct store_record *r)
 {
     const struct view *v = w->view;
     uint16_t owner[CLUSTER_OWNERS_MAX];
     bool has_successor = false;
 
-    if (!v->has_handed_over && !v->lacks_later_writes) {
+    if ((!v->has_handed_over && !v->lacks_later_writes) || r->tombstone ||
+        r->version > w->node->restored_until) {
         return false;
     }
-    enum write_level level = worker_level_of(w, key);
+    enum write_level level = worker_level_of(w, r->key);
 
     if (level == WRITE_LEVEL_ONE) {
         return false;
     }
-    for (unsigned i = 0, count = ring_owners(v->saved->ring, key, hash, owner); i < count; i++) {
+    unsigned count = ring_owners(v->saved->ring, r->key, store_hash(r->key), owner);
+
+    for (unsigned i = 0; i < count; i++) {
         const struct view_node *was = &v->saved->node[owner[i]];
         uint16_t at = was->serving ? view_find(v, was->info.id) : VIEW_NO_NODE;
 

@@ -111,7 +111,7 @@ newer_offer(void *arg, const struct store_record *r)
     /* A page of large values would overflow the link. The handoff replaces their tombstones. A key
      * above level one must not miss meanwhile, so its primary has to ask for the value. */
     bool is_large = r->pinned || r->place != 0;
-    bool is_outdated = !r->tombstone && last_stop_outdates(w, r->key, store_hash(r->key));
+    bool is_outdated = last_stop_outdates(w, r);
 
     if (r->version > theirs->version + 1 &&
         (is_outdated || (is_large && worker_level_of(w, r->key) == WRITE_LEVEL_ONE))) {

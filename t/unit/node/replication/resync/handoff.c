@@ -647,6 +647,7 @@ Test(handoff, record_is_dropped_if_its_successor_may_have_lost_a_newer_one)
         }
         m.saved[returns] = left;
         m.has_handed_over = true;
+        m.node[returns].node->restored_until = version(150);
         put_unverified(returns, 150, 9);
         cr_expect(row[k].wins != 0 || client_reads(OTHER) == 0, "%s", row[k].why);
         pass(SEC);
@@ -681,10 +682,35 @@ Test(handoff, record_is_dropped_if_a_lost_fallback_may_have_had_a_newer_one)
         }
         m.saved[returns] = left;
         m.lacks_later_writes = true;
+        m.node[returns].node->restored_until = version(150);
         put_unverified(returns, 150, 9);
         cr_expect(row[k].wins != 0 || client_reads(OTHER) == 0, "%s", row[k].why);
         pass(SEC);
         cr_expect(settled_on(row[k].wins), "from node %u: %s", returns, row[k].why);
+        begin_at("write_level=one");
+        view_free(left);
+    }
+}
+
+Test(handoff, write_that_arrived_after_the_return_is_not_judged_by_the_last_stop)
+{
+    for (unsigned n = 0; n < 4; n++) {
+        unsigned returns = n % 2 ? REPLICA : PRIMARY;
+
+        begin_at("write_level=all");
+        struct view *left = view_copy(m.node[returns].worker->view, 0);
+
+        for (struct view_node *was = left->node; was < left->node + left->count; was++) {
+            was->serving = was->info.id != mesh_id(returns);
+            was->info.nonce++; /* the successor has crashed, and has lost the write */
+        }
+        m.saved[returns] = left;
+        m.has_handed_over = n < 2;
+        m.lacks_later_writes = n >= 2;
+        m.node[returns].node->restored_until = version(149);
+        put_unverified(returns, 150, 9);
+        pass(SEC);
+        cr_expect(settled_on(150), "case %u", n);
         begin_at("write_level=one");
         view_free(left);
     }
