@@ -995,9 +995,14 @@ host_metric(struct host *h, enum metric id)
 bool
 host_has_congested_link(const struct host *h)
 {
-    for (const struct conn *c = h->conns; c; c = c->next) {
-        if (c->link && link_is_congested(c->link)) {
-            return true;
+    /* A link keeps its deletes between two dials too, while it has no connection. */
+    for (unsigned i = 0; i < h->worker_count; i++) {
+        struct peers *p = h->node->workers[i]->peers;
+
+        for (struct link *k = p ? peers_next(p, NULL) : NULL; k; k = peers_next(p, k)) {
+            if (link_is_congested(k)) {
+                return true;
+            }
         }
     }
     return false;
