@@ -86,8 +86,8 @@ exec_touch(struct exec_ctx *x, const struct command *c, struct reply *r)
         }
         r->code = RPL_MISS;
     }
+    exec_count_touch(w, t.found, class_id); /* first, because a tombstone changes t.found */
     replicate_unlock_touched(x, &t, !t.old && exec_ends_key(w, c));
-    exec_count_touch(w, t.found, class_id);
     replica_heat_read(w, c, t.old ? t.hit.size : 0);
     if (c->op == OP_TOUCH) {
         r->code = r->code == RPL_HIT ? RPL_TOUCHED : r->code == RPL_MISS ? RPL_NOT_FOUND : r->code;

@@ -80,9 +80,9 @@ exec_expire(struct exec_ctx *x, const struct command *c, struct reply *r)
     if (t.old) {
         store_use(&t);
     }
+    exec_count_touch(w, t.found, class_id);
     replicate_unlock_touched(x, &t, !t.old && exec_ends_key(w, c));
     if (t.old) {
         replica_heat_read(w, c, t.hit.size);
     }
-    exec_count_touch(w, t.found, class_id);
 }
