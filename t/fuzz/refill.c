@@ -78,10 +78,10 @@ step_await(struct frames_in *in, struct link *l)
 static void
 step(struct frames_in *in)
 {
-    unsigned n = frames_u8(in), who = n / 8 % CLIENTS, to = 1 + who % 2;
+    unsigned n = frames_u8(in), from = n / 8 % CLIENTS, to = 1 + from % 2;
 
     if (n % 8 < 3) {
-        step_command(in, &client[who]);
+        step_command(in, &client[from]);
     } else if (n % 8 == 3) {
         (void)mesh_step(&m);
     } else if (n % 8 == 4) {
@@ -93,8 +93,8 @@ step(struct frames_in *in)
     } else if (n < 128) {
         mesh_break(&m, 0, to);
     } else {
-        drive_fini(&client[who]);
-        mesh_client(&m, who % NODES, &client[who]);
+        drive_fini(&client[from]);
+        mesh_client(&m, from % NODES, &client[from]);
     }
 }
 

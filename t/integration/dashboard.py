@@ -31,8 +31,8 @@ VERDICT = "document.querySelector('#verdict').innerText"
 def serving(cluster, count, **settings):
     """Starts nodes with HTTP; the addresses of their pages."""
     places = ["127.0.0.1:%d" % port for port in free_ports(count)]
-    for place, name in zip(places, NAMES):
-        cluster.add(http=place, node_id=name, **settings)
+    for index, place, name in zip([cluster.reserve() for _ in places], places, NAMES):
+        cluster.start(index, http=place, node_id=name, **settings)
     cluster.agree()
     return ["http://%s/" % place for place in places]
 

@@ -245,16 +245,21 @@ class Cluster:
                                  host=self.hosts[index], under=self.under[index], **self.more)
         return self.nodes[index]
 
-    def add(self, **settings):
-        """One more node; its index.  Does not wait for the others to know it."""
+    def reserve(self):
+        """Chooses the addresses of one more node, which later seeds include; its index."""
         self.hosts.append("127.0.0.1")
         self.under.append(())
         client, cluster = free_ports(2)
         self.client_ports.append(client)
         self.cluster_ports.append(cluster)
         self.nodes.append(None)
-        self.start(len(self.nodes) - 1, **settings)
         return len(self.nodes) - 1
+
+    def add(self, **settings):
+        """One more node; its index.  Does not wait for the others to know it."""
+        index = self.reserve()
+        self.start(index, **settings)
+        return index
 
     def gateway(self, *args, **more):
         """Starts a gateway that has all nodes as seeds. The caller ends it."""
