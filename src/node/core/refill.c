@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define AHEAD_MAX (4 * CLAIM_TICK)
+#define AHEAD_MAX (4 * CLAIM_TICK) /* by which claim_start() may be later than the clock */
 
 struct refill_wait {
     struct claim_wait wait;
