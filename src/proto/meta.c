@@ -118,6 +118,8 @@ meta_flag(struct slice token, uint8_t place, struct command *c)
         m->has |= META_RESTORE | META_KEEP;
     } else if (letter == 'L' && slice_eq(token, SLICE("Lkeep"))) {
         m->has |= META_KEEP;
+    } else if (letter == 'L' && slice_eq(token, SLICE(META_ABSENT_WORD))) {
+        m->has |= META_ABSENT;
     }
     return meta_argument(letter, slice_from(token, 1), place, c);
 }

@@ -35,6 +35,9 @@ meta_is_backup_read(const struct command *c)
 #define META_RESTORE_WORD "Lrestore="
 #define META_RESTORE      META_BIT('[') /* in meta.has; no flag has such a letter */
 #define META_KEEP         META_BIT(']')
+/* "Labsent" makes a refused "ms MV" reply NF if the key is absent, and no change to it is known. */
+#define META_ABSENT_WORD  "Labsent"
+#define META_ABSENT       META_BIT('^')
 
 /* If the word is that one, stores its time in c->exptime and returns true. */
 bool meta_parse_restore(struct slice word, struct command *c);

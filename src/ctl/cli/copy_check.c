@@ -1,5 +1,6 @@
 #include "ctl/cli/copy_check.h"
 #include "ctl/cli/server_request.h"
+#include "proto/meta.h"
 
 #include <string.h>
 
@@ -67,7 +68,7 @@ outcome_of(struct copy_check *k, const struct text_client *to, struct slice line
     if (slice_is(line, "HD") || slice_is(line, "STORED")) {
         return OUTCOME_STORED;
     }
-    if (slice_is_listed(line, "NS NF NOT_STORED", ' ')) {
+    if (slice_is(line, "NS") || slice_is(line, "NOT_STORED")) {
         return OUTCOME_REFUSED;
     }
     if (k->complaint.text[0] == '\0') {
@@ -129,9 +130,10 @@ lookup_write(const struct copy_check *k, const struct keylist_key *key, struct b
 {
     const char *flag = keylist_key_flag(key);
 
-    return k->version == 0 ? buf_printf(out, "me %.*s%s\r\n", (int)key->len, key->text, flag)
-                           : buf_printf(out, "ms %.*s 0%s T-1 MV E%llu\r\n\r\n", (int)key->len,
-                                        key->text, flag, (unsigned long long)k->version);
+    return k->version == 0
+               ? buf_printf(out, "me %.*s%s\r\n", (int)key->len, key->text, flag)
+               : buf_printf(out, "ms %.*s 0%s T-1 MV E%llu " META_ABSENT_WORD "\r\n\r\n",
+                            (int)key->len, key->text, flag, (unsigned long long)k->version);
 }
 
 /* Reads the next keys into lookups, and their entries into `asked`. */

@@ -474,7 +474,7 @@ put_run_redis(struct exec_ctx *x, const struct command *c, const struct put *p, 
 
 /* Stores a value with the version of flag E, unless the key has changed since, or may have. A
  * restore from files accepts that doubt, because they are old. Flag I marks the value as stale.
- * NOT_FOUND tells a takeover that the key is absent, although no change is known. */
+ * With META_ABSENT, NOT_FOUND tells that the key is absent, although no change is known. */
 static __attribute__((cold, noinline)) void
 put_merge(struct exec_ctx *x, const struct command *c, const struct put *p, struct item **item,
           struct reply *r)
@@ -503,7 +503,7 @@ put_merge(struct exec_ctx *x, const struct command *c, const struct put *p, stru
         r->code = RPL_META_VERSION; /* it would push this node's versions ahead */
         return;
     }
-    bool is_outdated = end == STORE_OLDER || meta_is_restore(c);
+    bool is_outdated = end == STORE_OLDER || !(c->meta.has & META_ABSENT);
 
     r->has_item = end == STORE_MERGED;
     if (r->has_item) {

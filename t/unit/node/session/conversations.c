@@ -490,8 +490,10 @@ Test(conversations, meta_set_with_a_version)
           "ms k 1 MV E5 I\r\na\r\nmg k v\r\n", "HD\r\nVA 1 X W\r\na\r\n" },
         { "after flush_all nothing older comes back",
           "flush_all\r\nms k 1 MV E5\r\na\r\nget k\r\n", "OK\r\nNS\r\n" E },
-        { "an expired one tells a key that is here from one that is lost, and changes neither",
-          "ms k 1 MV E5\r\na\r\nms k 0 T-1 MV E5\r\n\r\nms j 0 T-1 MV E5\r\n\r\nget k j\r\n",
+        { "an expired one is not stored", "ms k 0 T-1 MV E5\r\n\r\n", "NS\r\n" },
+        { "with Labsent it tells a key that is here from one that is lost, and changes neither",
+          "ms k 1 MV E5\r\na\r\nms k 0 T-1 MV E5 Labsent\r\n\r\n"
+          "ms j 0 T-1 MV E5 Labsent\r\n\r\nget k j\r\n",
           "HD\r\nNS\r\nNF\r\nVALUE k 0 1\r\na\r\n" E },
         { "no version", "ms k 1 MV E0\r\na\r\n", ahead },
         { "a version ahead would push all others ahead",
