@@ -8,7 +8,6 @@ import os
 import subprocess
 import sys
 import tempfile
-import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -95,18 +94,29 @@ def move_that_has_moved_no_client_can_be_mended(gateway, old):
         tap.is_(read(gateway, [b"key"]), {b"key": b"2"}, "the last value arrives")
 
 
-def remote_client_is_named_or_counted(gateway, _):
-    for idle, status, text in (0, SPLIT, "from tcp:192.0.2.1:7"), (99, DONE, "1 idle connection,"):
-        def answer(line, idle=idle):
-            if line == b"stats conns\r\n":
-                return (b"STAT 9:addr tcp:192.0.2.1:7\r\nSTAT 9:state conn_waiting\r\n"
-                        b"STAT 9:secs_since_last_cmd %d\r\nEND\r\n" % idle)
-            if line.startswith(b"lru_crawler metadump") and idle == 0:
-                time.sleep(2)  # a long listing, beyond the step of the server's clock
-            return {b"mg": b"EN\r\n", b"mn": b"MN\r\n"}.get(line[:2], b"END\r\n")
+def idle_remote_client_fails_the_run(gateway, _):
+    def answer(line):
+        if line == b"stats conns\r\n":
+            return (b"STAT 9:addr tcp:192.0.2.1:7\r\nSTAT 9:state conn_waiting\r\n"
+                    b"STAT 9:secs_since_last_cmd 99\r\nEND\r\n")
+        return {b"mg": b"EN\r\n", b"mn": b"MN\r\n"}.get(line[:2], b"END\r\n")
 
-        gateway.ctl("flush")
-        is_refused(takeover(gateway, Fake(answer), "--move", "true"), text, text, status)
+    is_refused(takeover(gateway, Fake(answer), "--move", "true"), "from tcp:192.0.2.1:7",
+               "a connection that it cannot close", SPLIT)
+
+
+def slow_move_fails_only_after_writes_to_both(gateway, old):
+    to_new, to_old = (sends(server, b"set key 0 0 1\r\n1\r\n") for server in (gateway, old))
+    result = takeover(gateway, old, "--move", "sleep 0.3; %s; %s" % (to_old, to_new))
+    tap.is_(result[0], DONE, "the gateway gets the last write", result)
+    gateway.ctl("flush")
+    is_refused(takeover(gateway, old, "--move", "%s; sleep 0.6; %s" % (to_new, to_old)), "flush",
+               "the old server gets it", SPLIT)
+    is_refused(takeover(gateway, old, "--resume", *NEVER), "flush", "no way around it", SPLIT)
+    gateway.ctl("flush")
+    takeover(gateway, old, "--move", to_new + "; false")
+    is_refused(takeover(gateway, old, "--resume", "--move", to_old), "flush",
+               "the old server gets it during a second attempt", SPLIT)
 
 
 def idle_client_is_named(gateway, old):
@@ -186,7 +196,8 @@ def main():
         for test in (changes_win_over_the_copy, client_that_stays_ends_the_run,
                      interrupted_run_resumes, unfinished_move_resumes_only_without_writes,
                      move_that_has_moved_no_client_can_be_mended, idle_client_is_named,
-                     remote_client_is_named_or_counted, slips_are_refused_before_the_move,
+                     idle_remote_client_fails_the_run, slow_move_fails_only_after_writes_to_both,
+                     slips_are_refused_before_the_move,
                      recent_keys_come_first, other_copies_warn):
             if tap.is_wanted(test):
                 tap.is_(gateway.ctl("flush")[0], DONE, "flush")

@@ -22,7 +22,7 @@ from cluster import CTL, Cluster  # noqa: E402
 from machines import Load, records, write  # noqa: E402
 from network import Network  # noqa: E402
 from server import DEADLINE, Server, program_exists, wait_until  # noqa: E402
-from takeovers import DONE, FAILED, begun, takeover  # noqa: E402
+from takeovers import DONE, FAILED, SPLIT, begun, takeover, words  # noqa: E402
 from warming import MEMCACHED  # noqa: E402
 
 try:
@@ -198,13 +198,39 @@ def example_runs_as_printed(net):
     net.shell("nft delete table inet takeover")
 
 
+def idle_connection_is_closed_or_fails_the_run(net):
+    """The move cuts nothing, like a load balancer that drains."""
+    with Cluster(1, hosts=["10.77.0.100"]) as c, c.gateway("-l", "0.0.0.0") as gateway, \
+            Server("-l", "0.0.0.0", "-p", 11211, program=MEMCACHED) as old:
+        c.rest()
+        assert wait_until(lambda: gateway.ctl("sync-status")[0] == DONE)
+        script = "exec 3<>/dev/tcp/10.77.0.100/11211; echo mn >&3; exec cat <&3"
+        with subprocess.Popen([*net.under(0), "bash", "-c", script], stdout=subprocess.PIPE,
+                              stderr=subprocess.DEVNULL) as client:
+            try:
+                assert client.stdout.readline() == b"MN\r\n"
+                weak = subprocess.run(["setpriv", "--bounding-set=-net_admin",
+                                       *words(gateway, old, "--move", "true")],
+                                      capture_output=True, text=True, check=False)
+                tap.ok(weak.returncode == SPLIT and "from tcp:10.77.0.1:" in weak.stderr,
+                       "without the right to close it, the run fails", weak)
+                gateway.ctl("flush")
+                result = takeover(gateway, old, "--move", "true")
+                tap.is_((result[0], result[2]), (DONE, ""), "with that right, it ends well")
+                tap.ok(wait_until(lambda: client.poll() is not None), "the client is disconnected")
+            finally:
+                client.kill()
+
+
 def main():
     program_exists()
     if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "nft", MEMCACHED))):
         tap.skip_all("it needs root, iproute2, nft and memcached")
     with contextlib.closing(Network(3)) as net:
-        tap.guarded(example_runs_as_printed, net)
-        tap.guarded(there_and_back_and_there, net)
+        for test in (example_runs_as_printed, idle_connection_is_closed_or_fails_the_run,
+                     there_and_back_and_there):
+            if tap.is_wanted(test):
+                tap.guarded(test, net)
     tap.done()
 
 

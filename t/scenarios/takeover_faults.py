@@ -16,10 +16,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import resp  # noqa: E402
 import tap  # noqa: E402
 import tenant_gateways  # noqa: E402
-from cluster import Cluster, option  # noqa: E402
-from machines import Machines, read, records, run, store, write  # noqa: E402
+from cluster import CTL, Cluster, option  # noqa: E402
+from machines import Load, Machines, read, records, run, store, write  # noqa: E402
 from server import Server  # noqa: E402
-from takeovers import DONE, FAILED, begun, sends, takeover, words  # noqa: E402
+from takeovers import DONE, FAILED, SPLIT, begun, sends, takeover, words  # noqa: E402
 from warming import MEMCACHED  # noqa: E402
 
 VALUES, DELETED = records(b"key", 600, b"x" * 100), records(b"key", 300, None)
@@ -201,6 +201,18 @@ def deleted_copies_have_not_failed():
         tap.is_(process.returncode, DONE, "it ends well", said)
 
 
+def move_to_a_shared_gateway_must_be_quick():
+    with Cluster(1) as c, c.gateway() as gateway:
+        c.rest()
+        store(gateway, {b"magpie:takeover": b""})
+        with Load(lambda _: write(gateway, {b"other": b"1"})):
+            for pause, status in (0.2, DONE), (1.1, SPLIT):
+                with Server(program=MEMCACHED) as old:
+                    move = "sleep %s; '%s' -s 127.0.0.1:%d set key 1" % (pause, CTL, old.port)
+                    result = takeover(gateway, old, "--move", move)
+                    tap.is_(result[0], status, "a write after %s s" % pause, result)
+
+
 def clock_of_one_node_is_ahead():
     for ahead in range(3):
         with Machines(3, clocks={ahead: 3}) as c, Server(program=MEMCACHED) as old:
@@ -233,6 +245,6 @@ run([deletes_outlast_their_tombstones, notes_outlast_a_crash, lost_notes_refuse_
      loss_of_notes_reaches_other_nodes, missed_touch_spares_an_absent_copy,
      missed_removals_of_redis_refuse_copies,
      lost_node_fails_the_run, deleted_copies_have_not_failed,
-     small_cluster_fails_the_run, flush_during_the_copy,
+     small_cluster_fails_the_run, flush_during_the_copy, move_to_a_shared_gateway_must_be_quick,
      clock_of_one_node_is_ahead, tenant_takes_over_beside_others],
     sys.argv[1:])

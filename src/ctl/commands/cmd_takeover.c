@@ -13,15 +13,14 @@
 #include "ctl/commands/commands.h"
 #include "ctl/commands/takeover_check.h"
 #include "ctl/commands/takeover_clients.h"
+#include "ctl/commands/takeover_move.h"
 #include "settings/settings.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #define USED_WITHIN   "24h"
 #define CLOCK_POLL    (NSEC_PER_SEC / 10)
 #define CLOCK_POLLS   300
-#define IN_FLIGHT     (NSEC_PER_SEC / 5) /* the old server may still run what it has received */
 #define QUIET_MIN     (NSEC_PER_SEC / 2) /* without a command, before the copy begins */
 #define WATCH_EVERY   NSEC_PER_SEC
 #define ITEMS_PER_SEC 20000 /* a cautious estimate */
@@ -41,7 +40,6 @@ struct takeover {
     struct old_server old;
     bool has_moved;         /* this run has run the command */
     uint64_t writes_before; /* ... when the old server had so many */
-    nsec_t moved_at;        /* by this run, or when it has resumed */
     bool is_split;          /* clients use both caches, or may */
 };
 
@@ -133,34 +131,6 @@ clocks_await(struct takeover *t, struct err_detail *d)
     return e;
 }
 
-/* The command's output goes to standard error, so that ours stays JSON. */
-static err_t
-command_run(const char *command, struct err_detail *d)
-{
-    struct buf script = { 0 };
-    /* NOLINTNEXTLINE(cert-env33-c): the operator has given this command for the shell */
-    bool ok = buf_printf(&script, "exec >&2\n%s%c", command, '\0') && system(script.ptr) == 0;
-
-    buf_free(&script);
-    return ok ? ERR_OK
-              : err_set(d, ERR_DENIED,
-                        "the command of --move has failed, and nothing was copied; mend it, and "
-                        "add --resume");
-}
-
-/* Gets takeover_mark.gateway as it is now. */
-static err_t
-gateway_ask(struct takeover *t, uint64_t *ret, struct err_detail *d)
-{
-    struct buf rows = { 0 };
-    err_t e = stat_query_ask(&t->call->link, "stats", &rows, d);
-
-    *ret = (stat_query_number(stat_query_of(&rows), "pid") << 40) +
-           copy_run_writes(stat_query_of(&rows));
-    buf_free(&rows);
-    return e;
-}
-
 /* Takes the version, and records the writes at both ends just before the move. */
 static err_t
 move_begin(struct takeover *t, struct err_detail *d)
@@ -168,35 +138,38 @@ move_begin(struct takeover *t, struct err_detail *d)
     err_t e = takeover_mark_take_version(&t->mark, &t->call->link, d);
 
     e = e ? e : clocks_await(t, d);
-    e = e ? e : gateway_ask(t, &t->mark.gateway, d);
+    e = e ? e : takeover_move_writes(&t->call->link, &t->mark.gateway, d);
     e = e ? e : old_ask(t, d);
     t->mark.writes = t->old.writes;
     return e ? e : takeover_mark_enter(&t->mark, &t->call->link, TAKEOVER_BEGUN, d);
+}
+
+static err_t
+split_report(struct takeover *t, const char *when, struct err_detail *d)
+{
+    t->is_split = true;
+    return err_set(d, ERR_DENIED,
+                   "%.50s has got writes %s, so clients may have used two caches; move all "
+                   "clients, stop that server, and then run: magpiectl -s %.50s flush",
+                   t->run.from.address, when, t->call->link.address);
 }
 
 /* An unfinished move may have sent some clients to the cluster. What they have stored there is
  * outdated if the others have changed it since, and no copy can mend that. So one of the two caches
  * must have had no write. Only a move within one machine is known to lead to this gateway. */
 static err_t
-move_resume(struct takeover *t, struct err_detail *d)
+move_resume(struct takeover *t, bool *ret_is_cluster_used, struct err_detail *d)
 {
     uint64_t gateway = 0;
+    err_t e = takeover_move_writes(&t->call->link, &gateway, d);
 
-    if (t->old.writes == t->mark.writes) {
-        return ERR_OK;
+    *ret_is_cluster_used = gateway != t->mark.gateway || !takeover_check_is_local(&t->call->link) ||
+                           !takeover_check_is_local(&t->run.from);
+    if (e || t->old.writes == t->mark.writes) {
+        return e;
     }
-    err_t e = gateway_ask(t, &gateway, d);
-
-    if (e || (gateway == t->mark.gateway && takeover_check_is_local(&t->call->link) &&
-              takeover_check_is_local(&t->run.from))) {
-        return e ? e : move_begin(t, d);
-    }
-    t->is_split = true;
-    return err_set(d, ERR_DENIED,
-                   "%.50s has got writes since a move that did not finish, so clients may have "
-                   "used two caches; move all clients, stop that server, and then run: "
-                   "magpiectl -s %.50s flush",
-                   t->run.from.address, t->call->link.address);
+    return *ret_is_cluster_used ? split_report(t, "since a move that did not finish", d)
+                                : move_begin(t, d);
 }
 
 /* Lets --resume run the command again, after one that has not moved all clients. */
@@ -216,18 +189,20 @@ move_undo(struct takeover *t, struct err_detail *d)
 static err_t
 clients_move(struct takeover *t, struct err_detail *d)
 {
+    bool is_cluster_used = false, is_split = false;
     err_t e = duration_check(t, d);
 
-    e = e ? e : t->mark.stage == TAKEOVER_BEGUN ? move_resume(t, d) : move_begin(t, d);
-    t->writes_before = t->mark.writes;
-    e = e ? e : command_run(t->call->move, d);
     if (!e) {
-        t->has_moved = true;
-        copy_pace_sleep(IN_FLIGHT);
-        e = old_ask(t, d);
-        t->mark.writes = t->old.writes;
+        e = t->mark.stage == TAKEOVER_BEGUN ? move_resume(t, &is_cluster_used, d)
+                                            : move_begin(t, d);
     }
-    return e;
+    t->writes_before = t->mark.writes;
+    e = e ? e : takeover_move_run(t->call, &t->run.from, &is_split, &t->mark.writes, d);
+    e = e ? e : old_ask(t, d);
+    t->has_moved = !e;
+    return !e && (is_split || (is_cluster_used && t->mark.writes != t->writes_before))
+               ? split_report(t, "while the move was under way", d)
+               : e;
 }
 
 /* -- the copy ---------------------------------------------------------------------------------- */
@@ -294,31 +269,25 @@ static err_t
 old_leave(struct takeover *t, struct err_detail *d)
 {
     struct takeover_clients clients;
-    err_t e = takeover_clients_find(&t->run.from, t->moved_at, &clients, d);
+    err_t e = takeover_clients_find(&t->run.from, &clients, d);
 
     e = e ? e : old_watch(t, UINT64_MAX, d);
     e = e ? e : summary_print(t, d);
-    if (!e && clients.stayed[0] != '\0') {
-        t->is_split = true;
-        return err_set(d, ERR_DENIED,
-                       "the move has left a client connected to %.50s, from %s; stop that client, "
-                       "and check with --resume that it has written nothing",
-                       t->run.from.address, clients.stayed);
+    if (e || clients.count == 0) {
+        return e;
     }
-    if (!e && clients.doubtful > 0) {
-        fflush(stdout);
-        fprintf(stderr,
-                "magpiectl: stop %s now: it has %u idle connection%s, which the move may "
-                "not have cut\n",
-                t->run.from.address, clients.doubtful, clients.doubtful == 1 ? "" : "s");
-    }
-    return e;
+    t->is_split = true;
+    fflush(stdout);
+    return err_set(d, ERR_DENIED,
+                   "%.40s still has connections (%u), such as from %.60s; move those clients, "
+                   "close the connections there (ss -K), and check with --resume that they have "
+                   "written nothing",
+                   t->run.from.address, clients.count, clients.example);
 }
 
 static err_t
 items_copy(struct takeover *t, struct err_detail *d)
 {
-    t->moved_at = clock_nsec();
     err_t e = copy_run_list(&t->run, keys_list, d);
     nsec_t quiet = clock_nsec() - t->old.asked_at;
 

@@ -53,8 +53,8 @@ takeover_check_nodes(struct subcommand_call *c, struct takeover_nodes *ret, stru
     return e;
 }
 
-static bool
-socket_address(int fd, bool of_peer, struct addr *ret)
+bool
+takeover_check_address(int fd, bool of_peer, struct addr *ret)
 {
     struct sockaddr_storage room = { 0 };
     struct sockaddr *sa = (struct sockaddr *)&room;
@@ -69,8 +69,9 @@ takeover_check_is_local(const struct text_client *l)
 {
     struct addr own, peer;
 
-    return !socket_address(l->link.fd, true, &peer) || !socket_address(l->link.fd, false, &own) ||
-           addr_is_loopback(&peer) || addr_has_same_ip(&own, &peer);
+    return !takeover_check_address(l->link.fd, true, &peer) ||
+           !takeover_check_address(l->link.fd, false, &own) || addr_is_loopback(&peer) ||
+           addr_has_same_ip(&own, &peer);
 }
 
 /* All old servers may be 127.0.0.1:11211, and each has further addresses. So a server on this
@@ -83,7 +84,7 @@ source_name(const struct text_client *l, struct slice settings, struct takeover_
     struct addr peer;
 
     (void)gethostname(host, sizeof host - 1);
-    if (!socket_address(l->link.fd, true, &peer)) {
+    if (!takeover_check_address(l->link.fd, true, &peer)) {
         snprintf(m->server, sizeof m->server, "%s/%.150s", host, l->address);
     } else if (takeover_check_is_local(l)) {
         listen = slice_is(listen, "NULL") ? SLICE("*") : listen;

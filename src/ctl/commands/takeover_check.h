@@ -4,6 +4,7 @@
  * Tested in t/cluster/takeover.py.
  */
 #pragma once
+#include "base/addr.h"
 #include "ctl/cli/subcommand.h"
 #include "ctl/commands/takeover_mark.h"
 
@@ -16,6 +17,8 @@ struct takeover_nodes {
 /* Fails unless the call's server is in a cluster, and all nodes answer and can judge a copy. */
 MUST_CHECK err_t takeover_check_nodes(struct subcommand_call *c, struct takeover_nodes *ret,
                                       struct err_detail *d);
+/* Gets the address of either end of a socket. Returns false for a Unix socket. */
+bool takeover_check_address(int fd, bool of_peer, struct addr *ret);
 /* True if the open link's server runs on this machine. */
 bool takeover_check_is_local(const struct text_client *l);
 /* Fails unless the old server's keys can be copied safely. Sets m->server to its name. */

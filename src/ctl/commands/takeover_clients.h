@@ -1,20 +1,21 @@
 /*
- * takeover_clients.h - finds the clients that can still write to the old server after the move.
+ * takeover_clients.h - closes the old server's connections after the move, and finds those left.
  *
- * The server also lists connections that a firewall has cut, because they end only with their next
- * packet. A client has stayed for certain if it has sent a command since the move, or if a move
- * spares it: on a Unix socket, and local ones of root or of the user of magpiectl, which must still
- * reach the server. Tested in t/cluster/takeover.py.
+ * An idle connection looks the same whether a firewall has cut it or not, so none may stay.
+ * Tested in t/cluster/takeover.py and t/integration/takeover_load.py.
  */
 #pragma once
 #include "ctl/cli/subcommand.h"
 
 struct takeover_clients {
-    char stayed[80];   /* the address of such a client, or "" */
-    unsigned doubtful; /* other connections, which may or may not be cut */
+    unsigned count;
+    char example[80]; /* the address of one, such as tcp:192.0.2.1:40000 */
 };
 
-/* Reconnects, and looks at the connections. Waits a second for them to close. moved_at: a
- * clock_nsec() after the move. */
-MUST_CHECK err_t takeover_clients_find(struct text_client *old, nsec_t moved_at,
-                                       struct takeover_clients *ret, struct err_detail *d);
+/* Reconnects, and closes the TCP connections that the server lists for that port. Closes none
+ * unless the server is on this machine and the process has CAP_NET_ADMIN. Leaves the local ones of
+ * root and of this user: a move must spare them, so they would only connect again. */
+MUST_CHECK err_t takeover_clients_close(struct text_client *old, struct err_detail *d);
+/* Reconnects, and counts the other connections. Waits a second for them to close. */
+MUST_CHECK err_t takeover_clients_find(struct text_client *old, struct takeover_clients *ret,
+                                       struct err_detail *d);
