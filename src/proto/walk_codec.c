@@ -7,6 +7,7 @@
 #define STEP_HEAD       (WALK_CODEC_STEP_MAX - PATTERN_MAX)
 #define SCOPE_HEAD      14u
 #define HAS_SCOPE       128u
+#define MAY_RAISE       (1u << 16)
 #define CHECK_BITS      20
 #define GENERATION_BITS (WALK_CODEC_CURSOR_BITS - WALK_CODEC_BUCKET_BITS)
 #define MASK(bits)      ((UINT64_C(1) << (bits)) - 1)
@@ -15,11 +16,13 @@ size_t
 walk_codec_write_step(const struct walk_step *step, char out[WALK_CODEC_STEP_MAX])
 {
     size_t head = STEP_HEAD + (step->has_scope ? SCOPE_HEAD : 0);
+    uint32_t tenant = step->wanted <= UINT16_MAX ? step->wanted : 0;
+    uint32_t wanted = step->may_raise ? MAY_RAISE | tenant : step->wanted;
 
     assert(head + step->text.len <= WALK_CODEC_STEP_MAX);
     out[0] = (char)(step->action + (step->has_scope ? HAS_SCOPE : 0));
     out[1] = (char)step->is_dry_run;
-    memcpy(out + 2, &step->wanted, 4);
+    memcpy(out + 2, &wanted, 4);
     memcpy(out + 6, &step->ring, 8);
     memcpy(out + 14, &step->cursor, 8);
     memcpy(out + 22, &step->version, 8);
@@ -66,6 +69,8 @@ walk_codec_read_step(struct slice in, struct walk_step *ret)
     ret->has_scope = (uint8_t)in.ptr[0] >= HAS_SCOPE;
     ret->is_dry_run = in.ptr[1] != 0;
     memcpy(&ret->wanted, in.ptr + 2, 4);
+    ret->may_raise = ret->action == WALK_APPLY && ret->wanted >> 16 == MAY_RAISE >> 16;
+    ret->wanted -= ret->may_raise ? MAY_RAISE : 0;
     memcpy(&ret->ring, in.ptr + 6, 8);
     memcpy(&ret->cursor, in.ptr + 14, 8);
     memcpy(&ret->version, in.ptr + 22, 8);

@@ -397,6 +397,8 @@ bool store_has_room_for_prefix(struct store *s, struct slice prefix, uint16_t te
 bool store_has_room_for_scope(struct store *s, uint32_t id, bool is_flush);
 /* True if the store has all entries of the scope. Any thread. */
 bool store_has_scope(struct store *s, uint32_t id);
+/* Starts the count of store_await_prefix() for a new deletion of the scope. Any thread. */
+void store_reset_scope_tally(struct store *s, uint32_t id);
 /* Returns how many notes have been news. Any thread. */
 uint64_t store_prefix_changes(const struct store *s);
 /* Reads the next notes that were news after so many changes. *cursor starts at 0. Returns true if
@@ -417,7 +419,8 @@ struct store_prefix_tally {
     uint64_t cursor; /* of the sweep that will make it final */
     bool is_final;
 };
-/* Returns how many keys the note has removed so far, and makes its sweep urgent. Any thread. */
+/* Returns how many keys the note has removed so far, and makes its sweep urgent. A later note
+ * counts in its place if the store got only that. Any thread. */
 struct store_prefix_tally store_await_prefix(struct store *s, const struct removal_note *note);
 
 /* -- evictions for the write-ahead log --------------------------------------------------------- */

@@ -3,6 +3,7 @@
 
 import json
 import os
+import select
 import signal
 import sys
 
@@ -52,6 +53,26 @@ def deletions_spare_other_pools():
         node.once(b"config set flush_enabled=no\r\n")
         tap.is_(User(node, "shop").say(b"flush_all\r\n"), b"CLIENT_ERROR flush_all not allowed\r\n",
                 "flush_enabled applies")
+
+
+def deletions_remove_a_counter_that_is_in_use():
+    """The counter's node has one worker, so that only the rounds of the walk interleave with it."""
+    with tenants.files() as f, Cluster(2, "-t", "1", **f.settings) as c:
+        c.agree()
+        with User(c.node(0), "shop").conn() as conn, User(c.node(1), "shop").conn() as busy:
+            keys = records(b"shop:", 20)
+            burst = b"".join(b"incr %s 1 noreply\r\n" % key for key in keys) * 10 + b"mn\r\n"
+            for request in b"flush_all", b"delete_prefix shop:", b"delete_prefix shop: no_count":
+                kept = 0
+                for _ in range(10):
+                    for key in keys:
+                        conn.set(key, b"7")
+                    conn.send(request + b"\r\n")
+                    while not select.select([conn.sock], [], [], 0)[0]:
+                        busy.ask(burst)
+                    kept += not conn.line().startswith((b"OK", b"DELETED"))
+                    kept += sum(conn.get(key) is not None for key in keys)
+                tap.is_(kept, 0, request.decode())
 
 
 def delayed_flush_survives_a_crash():
@@ -214,7 +235,8 @@ def gateway_fails_closed():
 
 
 if __name__ == "__main__":
-    tap.run([deletions_spare_other_pools, delayed_flush_survives_a_crash, flush_holds_on_flash,
+    tap.run([deletions_spare_other_pools, deletions_remove_a_counter_that_is_in_use,
+             delayed_flush_survives_a_crash, flush_holds_on_flash,
              absent_node_brings_nothing_back, open_connections_follow_the_pools,
              tenant_has_no_further_rights_while_it_comes_or_goes,
              refusals_are_counted_and_logged, gateway_fails_closed])

@@ -63,10 +63,12 @@ struct key_walk {
     struct key_walk_part *part; /* of the other commands, for each node */
     enum walk_action counts_in; /* of a deletion */
     bool checks_version;        /* WALK_STAMP runs for the second time */
+    bool may_raise;             /* WALK_APPLY runs for the first of two times */
     uint32_t nodes;             /* to visit */
     uint64_t layout;            /* for which `at` is valid; 0: the walk has not begun */
     uint64_t view_number;       /* for which nodes and layout are valid */
-    uint64_t version;           /* of the deletion */
+    uint64_t version;           /* of the deletion: the highest that a node has returned */
+    uint64_t first_version;     /* ... before any node applied it */
     uint32_t steps, restarts;
     uint8_t percent; /* of the action, on all nodes */
     bool is_sent;    /* a step is with another node, or its result is in `status` */

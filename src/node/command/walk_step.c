@@ -1,4 +1,5 @@
 #include "node/command/walk_step.h"
+#include "base/num.h"
 #include "encoding/glob.h"
 #include "node/core/refill.h"
 #include "node/core/tenant.h"
@@ -175,6 +176,26 @@ scope_extend(struct worker *w, const struct walk_step *step, struct walk_result 
     return store_has_scope(w->node->store, step->scope.id) ? WALK_DONE : WALK_NO_RULES;
 }
 
+/*
+ * Raises the note above all writes of this node. Otherwise an incr since WALK_STAMP would carry the
+ * old content past the deletion. Returns false if the sender may have given up on the step: it
+ * could then delete writes that follow the command. The sender repeats it with ret->version.
+ */
+static bool
+note_raise(struct worker *w, struct removal_note *note, struct walk_result *ret)
+{
+    usec_t margin = SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
+    usec_t sent = store_time_of(note->version);
+
+    ret->version = num_max_u64(note->version, store_flush_stamp(w->ctx, 0));
+    note->version = ret->version;
+    if (note->kind == REMOVAL_NOTE_SCOPE_FLUSH && note->hash != 0) {
+        note->hash = num_max_u64(note->hash, note->version); /* when it is due */
+    }
+    ret->count = store_time_of(note->version) - sent > margin;
+    return ret->count == 0;
+}
+
 static bool
 step_has_room(struct store *s, const struct walk_step *step, const struct removal_note *note)
 {
@@ -216,6 +237,9 @@ step_execute(struct worker *w, const struct walk_step *step, const struct tenant
     }
     if (step->action == WALK_STAMP) {
         ret->version = store_flush_stamp(w->ctx, 0);
+        if (step->has_scope) {
+            store_reset_scope_tally(w->node->store, step->scope.id);
+        }
         return step_has_room(w->node->store, step, &note) ? WALK_DONE : WALK_NO_RULES;
     }
     if (sender && !step_has_room(w->node->store, step, &note)) { /* it may have skipped that */
@@ -223,6 +247,9 @@ step_execute(struct worker *w, const struct walk_step *step, const struct tenant
     }
     enum walk_status status = step->has_scope ? scope_extend(w, step, ret) : WALK_DONE;
 
+    if (status == WALK_DONE && step->may_raise && !note_raise(w, &note, ret)) {
+        return WALK_MORE;
+    }
     if (status == WALK_DONE) {
         prefix_sync_apply(w, &note);
         refill_deleted_prefix(w, step->has_scope ? SLICE("") : step->text);

@@ -1,5 +1,6 @@
 #include "node/forward/cluster_walk.h"
 #include "base/hash.h"
+#include "base/num.h"
 #include "cluster/isolation.h"
 #include "node/command/key_walk.h"
 #include "node/command/walk_step.h"
@@ -127,12 +128,13 @@ parts_begin(struct key_walk *walk, const struct view *v)
     return walk->part != NULL;
 }
 
-/* Nodes of 0.3.0 can count only before they delete. */
+/* Nodes of 0.3.0 can count only before they delete, and those of 0.4.0 lose the count when the
+ * version is raised. A scope cannot be counted before. */
 static void
 count_plan(struct key_walk *walk, const struct view *v)
 {
     bool is_first = walk->kind == KEY_WALK_DRY_RUN ||
-                    (!walk->skips_count && v && view_has_old_node(v, CAN_TALLIES));
+                    (!walk->skips_count && !walk->scope && v && view_has_old_node(v, CAN_RAISES));
 
     walk->counts_in = is_first ? WALK_COUNT : WALK_SWEEP;
     walk->action = is_first ? WALK_COUNT : WALK_STAMP;
@@ -211,8 +213,11 @@ result_take(struct client *d, node_id from, const struct walk_result *result)
     part->cursor = result->cursor;
     part->percent = result->status == WALK_DONE ? 100 : result->percent;
     part->count = walk->action == WALK_SWEEP ? result->version : part->count + result->count;
-    if (walk->action == WALK_STAMP && !walk->checks_version && result->version > walk->version) {
-        walk->version = result->version;
+    if (walk->may_raise) { /* the count is that of its late steps */
+        walk->restarts = (uint32_t)num_max_u64(walk->restarts, part->count);
+    }
+    if (walk->may_raise || (walk->action == WALK_STAMP && !walk->checks_version)) {
+        walk->version = num_max_u64(walk->version, result->version);
     }
 }
 
@@ -276,12 +281,29 @@ last_action(const struct client *d)
     return d->walk->skips_count && !is_only_copy ? WALK_APPLY : WALK_SWEEP;
 }
 
+/* A delayed flush applies by each node's clock. For nodes of 0.4.0, see count_plan(). */
+static bool
+version_may_be_raised(const struct key_walk *walk, const struct view *v)
+{
+    return walk->delay == 0 && (walk->skips_count || walk->counts_in == WALK_COUNT || !v ||
+                                !view_has_old_node(v, CAN_RAISES));
+}
+
 /* Every node checks the version against its clock before any applies it. */
 static void
-action_advance(struct key_walk *walk)
+action_advance(struct key_walk *walk, const struct view *v)
 {
-    walk->checks_version = walk->action == WALK_STAMP && !walk->checks_version;
-    walk->action += !walk->checks_version;
+    if (walk->may_raise) {
+        walk->may_raise = false;
+    } else if (walk->checks_version) {
+        walk->checks_version = false;
+        walk->action = WALK_APPLY;
+        walk->first_version = walk->version;
+        walk->may_raise = version_may_be_raised(walk, v);
+    } else {
+        walk->checks_version = walk->action == WALK_STAMP;
+        walk->action += !walk->checks_version;
+    }
     walk->at.node = 0;
     for (uint32_t i = 0; i < walk->nodes; i++) {
         walk->part[i] = (struct key_walk_part){ .node = walk->part[i].node };
@@ -295,8 +317,8 @@ walk_may_end(struct client *d)
     struct key_walk *walk = d->walk;
 
     if (walk->at.node == walk->nodes && walk->kind == KEY_WALK_DELETE &&
-        walk->action != last_action(d)) {
-        action_advance(walk);
+        (walk->may_raise || walk->action != last_action(d))) {
+        action_advance(walk, d->worker->view);
     }
     if (walk->at.node == walk->nodes) {
         key_walk_succeed(d, 0);
@@ -341,7 +363,8 @@ step_next(const struct client *d, uint64_t cursor)
         .wanted = walk->kind == KEY_WALK_PAGE ? walk->wanted - (uint32_t)walk->count : UINT32_MAX,
         .ring = d->worker->view ? d->worker->view->ring_digest : 0,
         .cursor = cursor,
-        .version = walk->version,
+        .version = walk->action == WALK_SWEEP ? walk->first_version : walk->version,
+        .may_raise = walk->may_raise,
         .text = slice_of(walk->text, walk->text_len),
     };
 

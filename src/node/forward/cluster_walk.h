@@ -11,10 +11,12 @@
  * fails is repeated until a failover changes the ring. Without one, the command fails.
  *
  * A deletion or a dry run sends its steps to all nodes at once, in rounds. A deletion collects a
- * version above the writes of all nodes, and gives each node the rule of that version
- * (store/replica/prefix_rules.h). The keys are gone then. For their number, it waits until each
- * node has freed them. The version is fixed before any node applies it, so a late step deletes no
- * later write. Only nodes that must resync before they serve are skipped.
+ * version above the writes of all nodes, and lets each node check it. A refusal so far changes
+ * nothing. Each node then adds a rule (store/replica/prefix_rules.h) with a version of its own,
+ * which also covers what an incr or append has made of an old value since. As in flush_all.h, a
+ * late step is not raised, and a last round gives the highest version to all nodes. The keys are
+ * gone then. For their number, it waits until each node has freed them. Only nodes that must resync
+ * before they serve are skipped.
  *
  * All calls: the worker's thread. Tested in t/unit/node/forward/cluster_walk.c and in the
  * simulator.

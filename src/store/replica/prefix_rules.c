@@ -343,7 +343,7 @@ store_await_prefix(struct store *s, const struct removal_note *note)
     const struct prefix_rule *rule = rule_find(rules, note->hash, note->version);
     uint64_t number = rule != NULL ? rule->number : 0;
 
-    tally.keys = rule != NULL && LOAD(rule->version) == note->version ? rule->killed : 0;
+    tally.keys = rule != NULL ? rule->killed : 0;
     if (removal_note_is_of_scope(note)) {
         number = prefix_scopes_tally_locked(s, note, &tally.keys);
     }

@@ -18,7 +18,7 @@ struct scope_state {
     uint64_t stamp;       /* highest version of its notes */
     uint64_t flushed;     /* version of the latest flush that is due */
     uint64_t issued, due; /* of the latest command; due is 0 unless its delay still runs */
-    uint64_t killed;      /* items that count, since `flushed` was raised */
+    uint64_t killed;      /* items that count, since store_reset_scope_tally() */
     uint64_t swept;       /* `flushed` as of a sweep that has ended, */
     uint64_t awaited, awaited_number; /* ... and of a change that waits for its sweep */
 };
@@ -234,7 +234,6 @@ flushed_raise(struct scope_state *state, uint64_t version)
     }
     state->flushed = version;
     state->stamp = version > state->stamp ? version : state->stamp;
-    state->killed = 0;
     return true;
 }
 
@@ -327,7 +326,7 @@ prefix_scopes_tally_locked(const struct store *s, const struct removal_note *not
     }
     const struct scope_state *state = &all->scope[slot]->state;
 
-    *ret_keys = state->flushed == note->version ? state->killed : 0;
+    *ret_keys = state->flushed >= note->version ? state->killed : 0;
     /* The latest change alone would never be swept while another client flushes in a loop. */
     if (note->version <= state->swept || note->version > state->flushed) {
         return 0;
@@ -387,6 +386,18 @@ store_has_scope(struct store *s, uint32_t id)
 
     spin_unlock(&s->flush_lock);
     return is_whole;
+}
+
+void
+store_reset_scope_tally(struct store *s, uint32_t id)
+{
+    spin_lock(&s->flush_lock);
+    uint32_t slot = slot_find(&s->prefixes.scopes, id);
+
+    if (slot < PREFIX_SCOPES) {
+        s->prefixes.scopes.scope[slot]->state.killed = 0;
+    }
+    spin_unlock(&s->flush_lock);
 }
 
 /* The entries come first, then the flush that is due, and then the latest command. */

@@ -1,5 +1,6 @@
 /* Tests scan_keys, KEYS and delete_prefix with three nodes in memory. Clients ask node 0. */
 #include "mesh.h"
+#include "node/command/walk_step.h"
 #include "store/store.h"
 #include "store/store_replication.h"
 #include <criterion/criterion.h>
@@ -363,10 +364,73 @@ Test(cluster_walk, reply_without_a_count_waits_for_the_fsync_of_its_own_node)
 {
     begin_with(NULL, true);
     cr_expect_str_eq(ask(&client, "delete_prefix k: no_count\r\n"), "");
+    mesh_sync(&m, 1); /* the first of two rounds */
+    mesh_sync(&m, 2);
+    run(&client);
     for (unsigned i = NODES; i-- > 0;) {
         cr_expect_str_eq(got(&client), "", "node %u has not synced", i);
         mesh_sync(&m, i);
         run(&client);
     }
     cr_expect_str_eq(got(&client), "DELETED\r\n");
+}
+
+/* Moves one piece on each link, and lets the client go on. */
+static void
+step(void)
+{
+    (void)drive_turn(&client, "", 0, DRIVE_ALL, DRIVE_ALL);
+    (void)mesh_step(&m);
+}
+
+Test(cluster_walk, value_that_is_changed_between_the_rounds_of_a_deletion_is_gone)
+{
+    static const char *const rows[][2] = {
+        { "incr ", " 1\r\n" },
+        { "append ", " 0 0 1\r\n0\r\n" },
+        { "md ", " I\r\n" },
+    };
+    static const char command[] = "delete_prefix k:\r\n";
+    char key[64], text[128];
+
+    begin_with(NULL, false);
+    for (unsigned i = 0; i < 3 * NODES; i++) {
+        struct drive other;
+
+        mesh_client(&m, i % NODES, &other);
+        mesh_key(&m, i % NODES, "k:", 0, key);
+        snprintf(text, sizeof text, "set %s 0 0 1\r\n7\r\n", key);
+        cr_assert_str_eq(ask(&other, text), "STORED\r\n");
+        snprintf(text, sizeof text, "%s%s%s", rows[i / NODES][0], key, rows[i / NODES][1]);
+        client.got.len = 0;
+        (void)drive_turn(&client, command, strlen(command), DRIVE_ALL, DRIVE_ALL);
+        for (unsigned steps = 0; steps < 1000 && client.got.len == 0; steps++) {
+            (void)drive_turn(&other, text, strlen(text), DRIVE_ALL, DRIVE_ALL);
+            step();
+        }
+        cr_expect_str_eq(got(&client), "DELETED 1\r\n", "%s: %s", text, got(&client));
+        cr_expect_eq(items_of(0) + items_of(1) + items_of(2), 0, "%s", text);
+        run(&other);
+        drive_fini(&other);
+    }
+}
+
+Test(cluster_walk, step_that_arrives_after_its_timeout_deletes_no_later_write)
+{
+    begin_with(NULL, false);
+    struct worker *w = m.node[0].worker;
+    struct walk_step late = { .action = WALK_APPLY,
+                              .may_raise = true,
+                              .ring = w->view->ring_digest,
+                              .version = store_flush_stamp(w->ctx, 0),
+                              .text = SLICE("k:") };
+
+    pass(2 * USEC_PER_SEC);
+    keys_store("k:", 30);
+    struct walk_result result = walk_step_run(w, &late, NULL);
+
+    cr_expect_eq(result.status, WALK_MORE);
+    cr_expect_str_eq(ask(&client, "delete_prefix k: dry_run\r\n"), "FOUND 30\r\n");
+    late.version = result.version;
+    cr_expect_eq(walk_step_run(w, &late, NULL).status, WALK_DONE, "its repetition applies");
 }
