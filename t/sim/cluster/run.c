@@ -29,19 +29,47 @@ run_wait_for(struct run *r, uint32_t number)
     }
 }
 
+static int64_t
+run_bad_checksums(struct run *r)
+{
+    int64_t count = 0;
+
+    for (unsigned i = 0; i < r->host_count; i++) {
+        count += r->host[i].running ? host_metric(&r->host[i], M_FLASH_BAD_CHECKSUMS) : 0;
+    }
+    return count;
+}
+
+/* A torn write or a changed bit outlasts the device's fault. The get that finds it misses, and the
+ * node hands its keys over. The last read is therefore the one after that. */
+static void
+run_read_last(struct run *r, unsigned host, unsigned key)
+{
+    for (unsigned repeats = 0;; repeats++) {
+        int64_t bad = run_bad_checksums(r);
+        uint32_t get = user_ask_now(&r->prober, host, REQ_GET, key);
+
+        run_wait_for(r, get);
+        if (r->history.op[get].done != DONE_MISS || run_bad_checksums(r) == bad ||
+            r->plan.nodes == 1 || repeats + 1 >= r->plan.replicas) {
+            r->history.op[get].is_last = true;
+            return;
+        }
+        for (usec_t until = r->world.now + USEC_PER_SEC; sim_clock_step(&r->world, until);) {
+        }
+        run_settle(r, SETTLE_MAX, "after a get has found a damaged value");
+    }
+}
+
 /* Reads every client key, through the nodes in turn. */
 static void
 run_read_all(struct run *r)
 {
     for (unsigned key = 0, a = 0; key < r->plan.keys; key++) {
-        uint32_t get;
-
         do {
             a = (a + 1) % r->host_count;
         } while (!r->host[a].running);
-        get = user_ask_now(&r->prober, a, REQ_GET, key);
-        r->history.op[get].is_last = true;
-        run_wait_for(r, get);
+        run_read_last(r, a, key);
     }
 }
 
