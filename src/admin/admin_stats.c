@@ -12,6 +12,7 @@ static const char *const lists[] = {
     "cluster", "conns",   "hotkeys", "items",    "latency", "metrics", "apps", "local", "totals",
     "peers",   "persist", "ring",    "settings", "sizes",   "slabs",
     "node",    "compression", "gateways", "flash", "clients", "slow", "prefixes", "sizing", "pools",
+    "regions",
 };
 
 struct row {

@@ -32,6 +32,12 @@ num_min_i64(int64_t a, int64_t b)
 }
 
 static inline uint64_t
+num_min_u64(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static inline uint64_t
 num_max_u64(uint64_t a, uint64_t b)
 {
     return a > b ? a : b;

@@ -24,6 +24,7 @@
 #include "daemon/peer/keyring_file.h"
 #include "daemon/peer/peer_auth.h"
 #include "daemon/persist/persist.h"
+#include "daemon/region/region_thread.h"
 #include "daemon/renewal.h"
 #include "daemon/server_events.h"
 #include "daemon/watchdog.h"
@@ -420,6 +421,7 @@ server_stop(struct server *srv)
 {
     usec_t snapshot_until = stop_deadline_start(srv->settings);
 
+    region_thread_stop(srv->regions);
     member_query_stop(srv->members);
     http_stop(srv->http); /* its threads ask workers, and may wait for them */
     srv->http = NULL;

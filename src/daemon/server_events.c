@@ -10,6 +10,8 @@
 #include "daemon/maintenance.h"
 #include "daemon/os/logger.h"
 #include "daemon/os/stop_deadline.h"
+#include "daemon/region/region_thread.h"
+#include "settings/region_list.h"
 #include "daemon/os/systemd.h"
 #include "daemon/peer/keyring_file.h"
 #include "daemon/peer/peer_auth.h"
@@ -232,6 +234,19 @@ server_follow_settings(struct server *srv)
 static void server_look_at_flash(struct server *srv);
 static void server_look_at_disk(struct server *srv);
 
+/* Without the thread, the changes overflow their inboxes, and the other members report this one. */
+static void
+server_follow_regions(struct server *srv)
+{
+    struct err_detail d;
+
+    if (srv->regions == NULL && srv->maintenance != NULL && srv->gossip != NULL &&
+        region_list_is_set(srv->settings) &&
+        region_thread_start(srv->node, &srv->loop, srv->workers, &srv->regions, &d)) {
+        log_line(LOG_LEVEL_ERROR, "regions: %s", d.text);
+    }
+}
+
 void
 server_events_poll(void *arg)
 {
@@ -261,6 +276,7 @@ server_events_poll(void *arg)
         renewal_poll(srv->renewal);
         server_follow_logins(srv);
         server_follow_settings(srv);
+        server_follow_regions(srv);
         worker_threads_wake(srv->workers, watches_take_ready(srv->node->watches));
     }
 }

@@ -56,6 +56,7 @@ struct server {
     struct worker_threads *workers;
     struct cyrus          *cyrus;  /* NULL: Cyrus SASL is not used */
     struct maintenance    *maintenance;
+    struct region_thread  *regions; /* NULL: the node has had no other regions */
     struct persist        *persist; /* NULL: no persistence */
     struct flash_thread   *flash;   /* NULL: no flash file */
     struct watchdog        watchdog;

@@ -259,6 +259,7 @@ struct membership_progress {
     uint64_t taken_over; /* nodes that have fetched what they take over from this one */
     uint64_t fetched_at; /* about the last time that one of them asked for more; 0: none has */
     uint64_t moved_at;   /* likewise, of the last progress of any transfer during a stop */
+    uint64_t holds_stop; /* not 0: node.holds_stop */
     uint64_t restart;    /* cluster_restart_bits() for its data */
     uint64_t slow;       /* enum slow_judge_verdict on this node */
     uint64_t device;     /* enum cluster_device */

@@ -41,6 +41,7 @@ membership_progress_get(const struct node *n, struct membership_progress *ret)
         .taken_over = atomic_load_explicit(&n->taken_over, memory_order_relaxed),
         .fetched_at = (uint64_t)(fetched_at - fetched_at % FETCHED_STEP),
         .moved_at = (uint64_t)(moved_at - moved_at % USEC_PER_SEC),
+        .holds_stop = atomic_load(&n->holds_stop),
         .restart = cluster_restart_bits(restart_time(n)),
         .slow = (uint64_t)atomic_load(&n->slow.verdict),
         .device = (uint64_t)atomic_load(&n->slow.device),

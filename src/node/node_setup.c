@@ -9,6 +9,9 @@
 #include "node/core/claim_wait.h"
 #include "node/core/near_table.h"
 #include "node/core/refill_table.h"
+#include "node/core/regions.h"
+#include "settings/region_list.h"
+#include "store/store_replication.h"
 #include "node/core/worker.h"
 #include "node/flash/flash_read.h"
 #include "node/peer/link_stats.h"
@@ -220,8 +223,9 @@ node_init_usage(struct node *n)
     n->findings = own_findings_new(n->settings);
     n->near = settings_is_gateway(n->settings) ? near_table_new() : NULL;
     n->refills = refill_table_new();
+    n->regions = regions_new();
     return n->apps && n->findings && n->stats_survey && n->prefix_traffic && n->slow_history &&
-           n->stampedes && n->refills && (n->near || !settings_is_gateway(n->settings));
+           n->stampedes && n->refills && n->regions && (n->near || !settings_is_gateway(n->settings));
 }
 
 struct node *
@@ -275,6 +279,8 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
     }
     watches_set_key_prefix(n->watches, settings_key_prefix(settings));
     store_count_prefixes_by(n->store, copy_keep_is_primary, n);
+    /* Until the agent has heard from the other regions, any removal in the files may matter. */
+    store_hold_removals(n->store, region_list_is_set(settings) ? 0 : UINT64_MAX);
     return n;
 }
 
@@ -305,6 +311,7 @@ node_free(struct node *n)
     gateway_inbox_fini(&n->inbox);
     free(n->near);
     free(n->refills);
+    regions_free(n->regions);
     free(n->requests);
     free(n->missed_keys);
     key_heat_free(n->heat);

@@ -4,6 +4,7 @@
 #include "encoding/tokenize.h"
 #include "encoding/uri.h"
 #include "proto/emit.h"
+#include "proto/region_codec.h"
 #include "types/record.h"
 #include <assert.h>
 
@@ -226,7 +227,7 @@ meta_read(struct slice rest, struct command *c)
     }
     c->key = token_key(&rest);
     c->meta.key_sent = c->key;
-    if (c->op == OP_META_SET) {
+    if (c->op == OP_META_SET || c->op == OP_REGION_STORE) {
         bytes = token_next(&rest);
         if (!num_token_u32(bytes, &value_len) || value_len > VALUE_LEN_MAX) {
             return RPL_BAD_FORMAT;
@@ -268,6 +269,10 @@ meta_parse(struct slice rest, struct command *ret)
     ret->quiet = command_has_flag(ret, 'q');
     ret->exptime = ret->meta.has & META_RESTORE ? ret->exptime : ret->meta.ttl;
     ret->has_exptime = command_has_flag(ret, 'T');
+    if (__builtin_expect(ret->op == OP_REGION_STORE, 0)) {
+        ret->exptime = (int64_t)num_min_u64(ret->delta, RECORD_EXPIRES_MAX);
+        ret->key_binary = (ret->meta.recache_ttl & REGION_MARK_KEY_BINARY) != 0;
+    }
     if (code != RPL_OK) {
         ret->op = OP_ERROR;
         ret->error = code;
@@ -449,6 +454,8 @@ meta_write_head(const struct command *c, const struct reply *r, char *out)
     p = meta_emit_flags(p, c, r);
     if (c->op == OP_META_GET) {
         p = meta_emit_state(p, r);
+    } else if (c->op == OP_REGION && r->code == RPL_HIT) {
+        p = region_codec_emit_record(p, r);
     }
     p = EMIT(p, "\r\n");
     if (digits_len > 0) {

@@ -19,6 +19,8 @@ void peer_write_sizes(const struct size_report *r, char out[PEER_SIZES]);
 /* body: the whole body of the PONG. PEER_MALFORMED also if an older release has sent it. */
 enum peer_result peer_read_sizes(struct slice body, struct size_report *ret);
 
+/* A member gets the report of region_codec.h next, if the node has regions. */
+
 #define PEER_TOTALS 72u /* bytes that follow those if the PING asks: a u64 for each cache_total */
 void peer_write_totals(const struct cache_totals *t, char out[PEER_TOTALS]);
 /* As peer_read_sizes(). Leaves *ret unchanged on failure. */

@@ -8,6 +8,7 @@
 #define SCOPE_HEAD      14u
 #define HAS_SCOPE       128u
 #define MAY_RAISE       (1u << 16)
+#define OF_REGION       (1u << 17)
 #define CHECK_BITS      20
 #define GENERATION_BITS (WALK_CODEC_CURSOR_BITS - WALK_CODEC_BUCKET_BITS)
 #define MASK(bits)      ((UINT64_C(1) << (bits)) - 1)
@@ -17,7 +18,8 @@ walk_codec_write_step(const struct walk_step *step, char out[WALK_CODEC_STEP_MAX
 {
     size_t head = STEP_HEAD + (step->has_scope ? SCOPE_HEAD : 0);
     uint32_t tenant = step->wanted <= UINT16_MAX ? step->wanted : 0;
-    uint32_t wanted = step->may_raise ? MAY_RAISE | tenant : step->wanted;
+    uint32_t flags = (step->may_raise ? MAY_RAISE : 0) | (step->is_of_region ? OF_REGION : 0);
+    uint32_t wanted = flags != 0 ? flags | tenant : step->wanted;
 
     assert(head + step->text.len <= WALK_CODEC_STEP_MAX);
     out[0] = (char)(step->action + (step->has_scope ? HAS_SCOPE : 0));
@@ -69,8 +71,11 @@ walk_codec_read_step(struct slice in, struct walk_step *ret)
     ret->has_scope = (uint8_t)in.ptr[0] >= HAS_SCOPE;
     ret->is_dry_run = in.ptr[1] != 0;
     memcpy(&ret->wanted, in.ptr + 2, 4);
-    ret->may_raise = ret->action == WALK_APPLY && ret->wanted >> 16 == MAY_RAISE >> 16;
-    ret->wanted -= ret->may_raise ? MAY_RAISE : 0;
+    uint32_t flags = ret->action == WALK_APPLY && ret->wanted < 2 * OF_REGION ? ret->wanted : 0;
+
+    ret->may_raise = (flags & MAY_RAISE) != 0;
+    ret->is_of_region = (flags & OF_REGION) != 0;
+    ret->wanted -= flags & (MAY_RAISE | OF_REGION);
     memcpy(&ret->ring, in.ptr + 6, 8);
     memcpy(&ret->cursor, in.ptr + 14, 8);
     memcpy(&ret->version, in.ptr + 22, 8);

@@ -7,6 +7,7 @@
 #include "encoding/sanitize.h"
 #include "encoding/uri.h"
 #include "settings/pools_print.h"
+#include "settings/pools_regions.h"
 #include "settings/write_level.h"
 
 #include <stdarg.h>
@@ -17,10 +18,11 @@
 #define RULES_MAX  (SETTINGS_TEXT_MAX / 5) /* of write_levels; the shortest is "a=all" */
 #define SHOWN_MAX  48U                     /* bytes of a word in a message, with its NUL */
 
-enum option { PREFIX, USERS, READERS, LEVEL, RESERVE, MAX, NEAR, REFILL, OPTIONS };
+enum option { PREFIX, USERS, READERS, LEVEL, RESERVE, MAX, NEAR, REFILL, REGIONS, LAG, OPTIONS };
 
 static const char *const option_names[OPTIONS] = { "prefix",  "users", "readers", "level",
-                                                   "reserve", "max",   "near",    "refill" };
+                                                   "reserve", "max",   "near",    "refill",
+                                                   "regions", "lag" };
 
 struct parser {
     struct pools_file *file;
@@ -252,6 +254,15 @@ option_set(struct parser *p, unsigned id, enum option option, struct slice value
     } else if (option == REFILL && !time_parse(value, POOLS_REFILL_MAX, &pool->refill)) {
         error_add(p, "refill: expected a time from 1ms to 800ms, such as 300ms; the limit leaves "
                      "room within a client's timeout of 1 s");
+    } else if (option == REGIONS) {
+        pool->regions = slice_is(value, "writes")    ? POOL_REGIONS_WRITES
+                        : slice_is(value, "deletes") ? POOL_REGIONS_DELETES
+                                                     : POOL_REGIONS_NONE;
+        if (pool->regions == POOL_REGIONS_NONE) {
+            error_add(p, "regions: expected writes or deletes");
+        }
+    } else if (option == LAG && !time_parse(value, POOLS_LAG_MAX, &pool->lag)) {
+        error_add(p, "lag: expected a time from 1ms to 5m, such as 10s");
     }
 }
 
@@ -273,7 +284,7 @@ option_parse(struct parser *p, unsigned id, struct slice word, unsigned *given)
         error_add(p, "unknown option \"%s\"; did you mean %s?", shown, hint.name);
     } else if (option == OPTIONS) {
         error_add(p, "unknown option \"%s\"; expected %s", shown,
-                  "prefix, level, reserve, max, users, readers, near or refill");
+                  "prefix, level, reserve, max, users, readers, near, refill, regions or lag");
     } else if (option >= LEVEL && (*given >> option & 1)) {
         error_add(p, "%s is given twice", shown);
     } else {
@@ -365,6 +376,16 @@ pool_end(struct parser *p, struct pool *pool)
                   pool->name);
         pool->refill = 0;
     }
+    if (pool->regions != POOL_REGIONS_NONE && level == WRITE_LEVEL_QUORUM) {
+        error_add(p,
+                  "pool %s cannot have regions: its level is quorum, but no client waits for "
+                  "another region, so two regions could grant the same lock",
+                  pool->name);
+        pool->regions = POOL_REGIONS_NONE;
+    } else if (pool->lag > 0 && pool->regions != POOL_REGIONS_DELETES) {
+        error_add(p, "lag goes with regions=deletes");
+    }
+    pool->lag = pool->regions != POOL_REGIONS_DELETES ? 0 : pool->lag > 0 ? pool->lag : POOLS_LAG;
     if ((pool->max.share > 0 && pool->reserve.share > pool->max.share) ||
         (pool->max.bytes > 0 && pool->reserve.bytes > pool->max.bytes)) {
         error_add(p, "reserve is greater than max");
@@ -398,7 +419,7 @@ line_parse(struct parser *p, struct slice line)
     pool_end(p, pool);
 }
 
-/* Refuses a rule that would silently take keys away from the users or the reserve of a pool. */
+/* Refuses a rule that would silently take keys away from a pool's users, reserve or regions. */
 static void
 rule_check_nested(struct parser *p, struct slice bytes)
 {
@@ -410,7 +431,8 @@ rule_check_nested(struct parser *p, struct slice bytes)
         outer = prefix_owner(t, slice_of(bytes.ptr, len));
     }
     outer = outer != NULL ? outer : &t->pool[POOLS_DEFAULT];
-    bool loses = outer->reserve.share > 0 || outer->reserve.bytes > 0;
+    bool loses =
+        outer->reserve.share > 0 || outer->reserve.bytes > 0 || outer->regions != POOL_REGIONS_NONE;
 
     for (unsigned i = 0; i < t->tenant_count; i++) {
         loses |= t->tenant[i].right[outer - t->pool] != POOL_RIGHT_NONE;
@@ -508,6 +530,9 @@ table_finish(struct pools *t)
     bool ok = entry != NULL && prefix_map_init(&t->map, entry, t->prefix_count);
 
     t->digest = table_digest(t);
+    if (ok) {
+        pools_regions_finish(t);
+    }
     free(entry);
     return ok;
 }
@@ -558,6 +583,11 @@ pools_file_parse(struct pools_file *f)
         text_parse(&p, f->text);
         rules_add(&p, memcpy(t->bytes, rules, rules_size));
         if (table_finish(t)) {
+            if (t->has_regions && pools_find_tenant(t, t->region.name) != &t->region) {
+                p.line = 0;
+                error_add(&p, "no pool may name the user region: with regions=, that is the login "
+                              "of the other regions");
+            }
             return t;
         }
     }

@@ -4,6 +4,7 @@
  * Tested in t/unit/settings/settings.c.
  */
 #include "settings/login_names.h"
+#include "settings/region_list.h"
 #include "settings/settings.h"
 
 #include "base/lines.h"
@@ -506,7 +507,7 @@ settings_check(const struct settings *s, struct err_detail *d)
     static err_t (*const checks[])(const struct settings *s, struct err_detail *d) = {
         store_check, empty_options_check,  settings_memory_check, net_check,
         disk_check,  settings_flash_check, settings_check_ports,  peers_check,
-        seeds_check, login_options_check,
+        seeds_check, login_options_check,  region_list_check,
     };
     err_t e = ERR_OK;
 

@@ -445,6 +445,8 @@ enum tombstone_gc_verdict tombstone_gc_judge(struct store *s, uint64_t hash,
 /* Judges a replicated record, which a newer one may have overtaken. */
 enum tombstone_gc_verdict tombstone_gc_judge_transit(const struct store_ctx *c, uint64_t hash,
                                                      const struct store_record *r);
+/* Returns the version below which no removal matters, if no node was away at `whole`. */
+uint64_t tombstone_gc_horizon(const struct store *s, uint64_t whole);
 /* True if there is room for another tombstone. */
 bool tombstone_gc_has_room(const struct store *s);
 /* A tombstone enters (1) or leaves (-1) the table. */

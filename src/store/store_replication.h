@@ -43,6 +43,7 @@ enum store_import {
     STORE_IMPORT_TRUSTED,  /* doubts do not count */
     STORE_IMPORT_CHECKED,  /* STORE_PURGED if the store cannot rule out such a removal */
     STORE_IMPORT_DOUBTFUL, /* the same, and the caller knows that it cannot */
+    STORE_IMPORT_REGION,   /* as CHECKED, but with its own as_of, and touches are merged */
 };
 
 struct store_record {
@@ -365,6 +366,26 @@ void store_learn_removal(struct store_ctx *c, const struct removal_note *note);
 /* Reports that all nodes were present at this version. The store then stops distinguishing keys
  * in removals of clearly lower versions. Any thread. */
 void store_none_away_at(struct store *s, uint64_t version);
+/* Returns the version of the last such call, or 0. Any thread. */
+uint64_t store_none_away_until(const struct store *s);
+
+/* -- other regions; any thread ----------------------------------------------------------------- */
+
+/* As in types/region.h. Files keep them among the notes, and other nodes ignore those. */
+struct store_region_marks {
+    uint64_t mark, since;
+};
+
+struct store_region_marks store_region_marks(const struct store *s);
+void store_set_region_marks(struct store *s, struct store_region_marks marks);
+/* Keeps distinguishing the removals since this version, as if a node were away. UINT64_MAX: none
+ * is. */
+void store_hold_removals(struct store *s, uint64_t version);
+/* True if a flush or a deletion by prefix covers that version of the key. */
+bool store_has_flushed(const struct store *s, struct slice key, uint64_t version);
+/* Judges another region's record of a key that has no value here. MISSING: it is current. PURGED: a
+ * newer one was removed, or may have been since r->as_of. REFUSED: an earlier flush covers it. */
+enum store_merged store_judge_absent(struct store *s, const struct store_record *r);
 
 /* -- a node that was alone joins a cluster: lone_life.c; any thread, unless noted -------------- */
 

@@ -34,6 +34,7 @@ enum command_flag {
     CMD_TRANSACTION = 512, /* its value holds Redis commands: proto/resp_transaction.h */
     CMD_TENANT = 1024,       /* open to tenants: node/session/rights.h */
     CMD_TENANT_FORMS = 2048, /* only the forms that rights.c lists are */
+    CMD_REGION = 4096,       /* of the tenants, only other regions may send it: region_codec.h */
 };
 
 /* The columns of commands.def that need no higher layer. */

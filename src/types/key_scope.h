@@ -51,3 +51,22 @@ key_scope_digest(uint64_t entry)
 {
     return (uint32_t)hash_bytes(&entry, sizeof entry);
 }
+
+/* Returns false if the scope is full. */
+static inline bool
+key_scope_add(struct key_scope *scope, struct slice prefix, bool includes)
+{
+    uint64_t entry = key_scope_entry(prefix, includes);
+
+    for (uint32_t i = 0; i < scope->count; i++) {
+        if (scope->entry[i] == entry) {
+            return true;
+        }
+    }
+    if (scope->count == KEY_SCOPE_ENTRIES) {
+        return false;
+    }
+    scope->entry[scope->count++] = entry;
+    scope->id += key_scope_digest(entry);
+    return true;
+}

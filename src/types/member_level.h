@@ -44,6 +44,7 @@ enum member_capability {
     CAN_STREAMS = 5,  /* takes COMMANDS with PEER_STREAM */
     CAN_DIGESTS = 5,  /* takes strict words, runs and digests (types/removal_note.h) */
     CAN_RAISES = 5,   /* raises the version of a WALK_APPLY (proto/walk_codec.h) */
+    CAN_REGIONS = 5,  /* takes commands with CMD_REGION */
     CAN_RETIRE = 5,   /* chooses no voter that has stopped without saving its votes */
 };
 

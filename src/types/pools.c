@@ -34,7 +34,7 @@ pools_find_tenant(const struct pools *p, struct slice name)
             return &p->tenant[i];
         }
     }
-    return NULL;
+    return p != NULL && p->has_regions && slice_eq(name, p->region.name) ? &p->region : NULL;
 }
 
 const char *

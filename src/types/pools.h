@@ -26,10 +26,15 @@
 #define POOLS_WHOLE        1000000U            /* the share of 100 % */
 #define POOLS_DIGEST_MAX   0xffffffU
 #define POOLS_RESERVE_MAX  900000U /* the share of all reserves */
-#define POOLS_REFILL_MAX   800000  /* microseconds; clients are advised a timeout of 1 s or more */
+#define POOLS_LAG          (10 * USEC_PER_SEC)
+#define POOLS_LAG_MAX      (300 * USEC_PER_SEC)
+#define POOLS_REFILL_MAX   800000 /* microseconds; clients are advised a timeout of 1 s or more */
 
 /* In the order of the setting's choices. */
 enum write_level { WRITE_LEVEL_ONE, WRITE_LEVEL_ALL, WRITE_LEVEL_QUORUM };
+
+/* What travels to other regions. */
+enum pool_regions { POOL_REGIONS_NONE, POOL_REGIONS_WRITES, POOL_REGIONS_DELETES };
 
 /* An amount of room. At most one member is set; zeroed: not given. */
 struct pool_size {
@@ -44,6 +49,8 @@ struct pool {
     struct pool_size reserve, max;
     usec_t near;   /* 0: each read asks the primary */
     usec_t refill; /* 0: no read waits for a missing key */
+    enum pool_regions regions;
+    usec_t lag;    /* with POOL_REGIONS_DELETES: after which a delete is repeated; else 0 */
     unsigned line; /* in the text that was parsed; 0: none */
 };
 
@@ -72,8 +79,10 @@ struct pools {
     /* Of which keys are at level one, up to POOLS_DIGEST_MAX; 0: all or none are. */
     uint32_t digest;
     bool has_sizes; /* some pool has a reserve or a max */
-    bool has_near, has_refill;
-    char *bytes; /* that the slices point to */
+    bool has_near, has_refill, has_regions;
+    uint64_t regions_digest;   /* of which keys travel, and how; 0: none do */
+    struct pool_tenant region; /* with has_regions: the login of the other regions */
+    char *bytes;               /* that the slices point to */
 };
 
 /* Returns the id of the pool with the longest prefix of key. p must not be NULL. */

@@ -8,6 +8,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* A KEY with one of these hashes saves a member of struct store_region_marks. */
+#define REMOVAL_NOTE_MARK_HASH  UINT64_C(0x52474e5f4d41524b)
+#define REMOVAL_NOTE_SINCE_HASH UINT64_C(0x52474e53494e4345)
+
 enum removal_note_kind {
     REMOVAL_NOTE_FLOOR,    /* keys with the top 12 bits of hash may have had versions up to this */
     REMOVAL_NOTE_KEY,      /* the key with this hash has had this version */

@@ -2,6 +2,7 @@
 #include "cluster/view.h"
 #include "node/core/node.h"
 #include "node/core/node_pools_table.h"
+#include "node/core/regions.h"
 #include "node/core/worker.h"
 
 #include <stdlib.h>
@@ -25,6 +26,9 @@ view_reclaim_sweep(struct view_reclaim *all)
     if (atomic_load_explicit(&n->maintenance_seen, memory_order_acquire) < seen) {
         seen = atomic_load_explicit(&n->maintenance_seen, memory_order_acquire);
     }
+    uint64_t of_agent = atomic_load(&n->regions->view_seen);
+
+    seen = of_agent != 0 && of_agent < seen ? of_agent : seen;
     for (struct old_view **at = &all->newest->next; *at != NULL;) {
         struct old_view *old = *at;
 

@@ -23,6 +23,7 @@
 #define CHANGE_WAIT  (10 * USEC_PER_SEC) /* for the voters; see membership_scale_up() */
 #define DROP_NOTICED (20 * USEC_PER_SEC) /* then the replica has announced that it compares */
 
+#define HOLD_WAIT (5 * USEC_PER_SEC) /* for node.holds_stop */
 #define ACK_WAIT  USEC_PER_SEC       /* for the next acknowledgement, beyond peer_timeout */
 /* After the last ring change, to refuse the commands that are still on their way. Its leave makes
  * the senders close their links, and they could not tell whether those commands have run. */
@@ -395,6 +396,17 @@ last_writes_are_due(struct membership *c, usec_t now)
            (c->ring->applied_digest != c->digest && !membership_is_due(c, until, now));
 }
 
+/* True while another part of the node has last changes to pass on. */
+static bool
+stop_is_held(struct membership *c, usec_t now)
+{
+    if (!c->work.holds_stop || membership_is_due(c, c->ring->changed_at + HOLD_WAIT, now)) {
+        return false;
+    }
+    membership_wake_by(c, now + REPLY_WAIT);
+    return true;
+}
+
 /* Does the first unfinished step of the handover. Returns false once all are done or given up. */
 static bool
 hand_over_goes_on(struct membership *c, usec_t now)
@@ -406,7 +418,7 @@ hand_over_goes_on(struct membership *c, usec_t now)
         return true;
     }
     if (entry_retires(c, now) || last_offers_are_due(c, now) || drain_goes_on(c, now) ||
-        last_writes_are_due(c, now)) {
+        last_writes_are_due(c, now) || stop_is_held(c, now)) {
         return true;
     }
     /* Offers cannot reach a replica that acknowledges nothing. */

@@ -9,6 +9,7 @@
 #include "node/auth/login_check.h"
 #include "node/auth/refusal.h"
 #include "node/command/exec_impl.h"
+#include "node/core/regions.h"
 #include "node/command/tenant_link.h"
 #include "node/core/tenant.h"
 #include "node/replication/quorum.h"
@@ -71,6 +72,9 @@ exec_flush_round(struct worker *w, const struct command *c)
             (uint64_t)(store_time_of(own) - store_time_of(c->cas)) >= c->delta;
     store_flush_below(w->ctx, at, again ? c->cas : own);
     refill_deleted_prefix(w, SLICE(""));
+    if (store_flush_floor(w->node->store) > floor) {
+        regions_queue_deletion(w, SLICE(""), store_flush_floor(w->node->store));
+    }
     if (w->node->wal) {
         wal_buffer_put_flush(w->node->wal, w->index);
     }

@@ -26,6 +26,10 @@ struct item *exec_store_reserve(struct exec_ctx *x, const struct command *c, str
 struct item *exec_store_hold(struct worker *w, const struct command *c);
 void exec_store_starved(struct exec_ctx *x, const struct command *c, struct reply *r);
 
+/* exec_region.c: executes "mw". It takes *item, or leaves it to the caller. */
+void exec_region_store(struct exec_ctx *x, const struct command *c, struct item **item,
+                       struct reply *r);
+
 /* exec_redis.c */
 /* Returns the remaining TTL in milliseconds; -1: no expiry. */
 int64_t exec_ms_left(const struct worker *w, uint32_t expires);

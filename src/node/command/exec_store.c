@@ -54,6 +54,10 @@ put_read_classic(const struct command *c, struct put *p)
 static bool
 put_read_meta(const struct command *c, struct put *p)
 {
+    if (c->op == OP_REGION_STORE) {
+        p->mode = PUT_MERGE;
+        return true;
+    }
     switch (c->meta.mode) {
     case 0:
     case 'S':
@@ -93,7 +97,7 @@ static inline bool
 put_read(const struct command *c, struct put *p)
 {
     *p = (struct put){ .mode = PUT_SET };
-    if (c->op == OP_META_SET) {
+    if (c->protocol == PROTO_META) {
         return put_read_meta(c, p);
     }
     put_read_classic(c, p);
@@ -125,8 +129,13 @@ put_spec(const struct worker *w, const struct command *c, const struct put *p,
         .expires = put_expiry(w, c, p),
         .cas = c->op == OP_META_SET && exec_has(c, 'E') && p->mode != PUT_MERGE ? c->meta.new_cas
                                                                                 : 0,
-        .key_binary = c->op == OP_META_SET && c->key_binary,
+        .key_binary = c->protocol == PROTO_META && c->key_binary,
     };
+    if (__builtin_expect(p->mode == PUT_MERGE, 0) && c->op == OP_REGION_STORE) {
+        spec->cas = c->cas;
+        /* Only an item with an expiry has room for the rank of a touch. The merge sets both. */
+        spec->expires = spec->expires == 0 && c->meta.vivify_ttl != 0 ? UINT32_MAX : spec->expires;
+    }
 }
 
 /* Records the result for watchers. */
@@ -545,7 +554,11 @@ exec_store_run(struct exec_ctx *x, const struct command *c, struct reply *r)
     r->value_len = c->value_len;
     r->key_binary = c->op == OP_META_SET && c->key_binary;
     if (__builtin_expect(p.mode == PUT_MERGE, 0)) {
-        put_merge(x, c, &p, &item, r);
+        if (c->op == OP_REGION_STORE) {
+            exec_region_store(x, c, &item, r);
+        } else {
+            put_merge(x, c, &p, &item, r);
+        }
     } else if (__builtin_expect(c->protocol == PROTO_RESP, 0)) {
         put_run_redis(x, c, &p, &item, r);
     } else {

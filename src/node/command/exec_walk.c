@@ -14,6 +14,7 @@
 #include "node/command/walk_step.h"
 #include "node/core/tenant.h"
 #include "proto/key_namespace.h"
+#include "proto/region_codec.h"
 #include "proto/resp.h"
 #include "store/store_replication.h"
 #include "types/key_scope.h"
@@ -200,6 +201,31 @@ exec_scan_keys(struct exec_ctx *x, const struct command *c, struct reply *r)
     r->code = is_valid ? walk_begin(x, &walk) : RPL_SCAN_USAGE;
 }
 
+/* As walk_begin(), for the keys of only the prefix's own pool. */
+static enum reply_code
+walk_begin_for_region(struct exec_ctx *x, const struct key_walk *asked)
+{
+    const struct pools *p = settings_pools(x->worker->node->settings);
+    struct slice prefix = slice_of(asked->text, asked->text_len);
+    struct key_scope *scope = calloc(1, sizeof *scope);
+    enum reply_code code = scope ? walk_begin(x, asked) : RPL_WALK_TOO_LARGE;
+
+    if (code == RPL_NOTHING) {
+        (void)key_scope_add(scope, prefix, true);
+        for (unsigned i = 0; p != NULL && i < p->prefix_count; i++) {
+            if (p->prefix[i].bytes.len > prefix.len && slice_starts(p->prefix[i].bytes, prefix)) {
+                (void)key_scope_add(scope, p->prefix[i].bytes, false); /* it holds all prefixes */
+            }
+        }
+        if (scope->count > 1 || prefix.len == 0) {
+            x->client->walk->scope = scope;
+            scope = NULL;
+        }
+    }
+    free(scope);
+    return code;
+}
+
 void
 exec_delete_prefix(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
@@ -219,12 +245,21 @@ exec_delete_prefix(struct exec_ctx *x, const struct command *c, struct reply *r)
             walk.skips_count = true;
         } else if (slice_is(word, "progress")) {
             walk.shows_progress = true;
+        } else if (x->client->accepts == SESSION_TRUSTED && x->client->tenant == NULL &&
+                   slice_is(slice_take(&word, '='), REGION_CODEC_WALK_WORD) &&
+                   num_token_u64(word, &walk.version)) {
+            walk.is_of_region = true;
+            walk.has_version = walk.version != 0;
         } else {
             return;
         }
     }
-    if (text_take(&walk, prefix, is_base64, KEY_MAX) && walk.text_len > 0 &&
-        !(walk.skips_count && walk.kind == KEY_WALK_DRY_RUN)) {
+    if (walk.is_of_region) {
+        if (slice_is(prefix, "-") || text_take(&walk, prefix, true, KEY_MAX)) {
+            r->code = walk_begin_for_region(x, &walk);
+        }
+    } else if (text_take(&walk, prefix, is_base64, KEY_MAX) && walk.text_len > 0 &&
+               !(walk.skips_count && walk.kind == KEY_WALK_DRY_RUN)) {
         const struct tenant *tenant = tenant_follow(x->client->tenant);
 
         if (!key_walk_add_prefix(&walk, x->worker->key_prefix)) {

@@ -57,6 +57,10 @@ struct key_walk {
     uint32_t opaque;
     uint64_t delay; /* a difference of versions, so that a gateway's clock does not matter */
 
+    /* A deletion for another region, or one that is repeated after a pool's lag. */
+    bool is_of_region;
+    bool has_version; /* `version` is given, and stays */
+
     /* Its course, for cluster_walk.c. */
     enum walk_action action;
     struct walk_position at;    /* of a listing; else `node` counts the finished parts */

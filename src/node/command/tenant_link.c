@@ -18,7 +18,7 @@ tenant_link_admit(struct client *d, struct command *c)
         c->meta.has |= META_BIT('M'); /* as from a client; else a reader could win the flag W */
     }
     if (t->state == TENANT_NAMED &&
-        (c->op == OP_WALK_STEP ||
+        (c->op == OP_WALK_STEP || key_rights_admit_region(t, c) ||
          (is_open && (key_rights_admit(t, c) || key_rights_is_discovery(c))))) {
         return RPL_OK;
     }
@@ -107,6 +107,7 @@ tenant_link_read_step(struct client *d, struct slice value, struct walk_step *re
     bool is_own = narrowed && deletion_is_own(tenant_follow(narrowed), prefix, ret);
 
     free(narrowed);
+    ret->is_of_region = false;
     ret->wanted = tenant_link_number(slice_of(d->key_tenant, strlen(d->key_tenant)));
     return is_own ? RPL_OK : refusal_count(d, "delete_prefix", prefix);
 }

@@ -2,6 +2,7 @@
 #include "base/num.h"
 #include "encoding/glob.h"
 #include "node/core/refill.h"
+#include "node/core/regions.h"
 #include "node/core/tenant.h"
 #include "node/core/worker.h"
 #include "node/replication/prefix_sync.h"
@@ -167,7 +168,10 @@ scope_extend(struct worker *w, const struct walk_step *step, struct walk_result 
     note.kind = REMOVAL_NOTE_SCOPE_ENTRY;
     for (size_t at = 0; at < step->text.len; at += sizeof note.hash) {
         memcpy(&note.hash, step->text.ptr + at, sizeof note.hash);
-        prefix_sync_apply(w, &note);
+        if (ret->cursor == 0 && !step->is_of_region) {
+            regions_check_scope(w, note.hash);
+        }
+        (void)prefix_sync_apply(w, &note);
         ret->cursor++;
     }
     if (!step->scope.is_last) {
@@ -194,6 +198,18 @@ note_raise(struct worker *w, struct removal_note *note, struct walk_result *ret)
     }
     ret->count = store_time_of(note->version) - sent > margin;
     return ret->count == 0;
+}
+
+/* Each node tells the other regions, because the walk may end before it has reached all. */
+static void
+step_apply(struct worker *w, const struct walk_step *step, const struct removal_note *note)
+{
+    bool travels = prefix_sync_apply(w, note) && !step->is_of_region;
+
+    refill_deleted_prefix(w, step->has_scope ? SLICE("") : step->text);
+    if (travels) {
+        regions_queue_deletion(w, step->has_scope ? SLICE("") : step->text, note->version);
+    }
 }
 
 static bool
@@ -251,8 +267,7 @@ step_execute(struct worker *w, const struct walk_step *step, const struct tenant
         return WALK_MORE;
     }
     if (status == WALK_DONE) {
-        prefix_sync_apply(w, &note);
-        refill_deleted_prefix(w, step->has_scope ? SLICE("") : step->text);
+        step_apply(w, step, &note);
     }
     return status;
 }

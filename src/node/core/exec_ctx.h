@@ -23,11 +23,15 @@ struct exec_trace {
     uint32_t         ttl;        /* seconds; 0: no expiry */
 };
 
+/* Only a change that a client has asked for travels to other regions. */
+enum __attribute__((packed)) exec_origin_kind { EXEC_OF_CLIENT, EXEC_OF_MISS, EXEC_OF_REGION };
+
 /* The acknowledgements that the reply has to wait for: replica_wait.h. */
 struct exec_acks {
     enum write_level level;
     bool             missed; /* a replica could not be sent the change */
     bool             is_retry; /* another primary may have executed the command */
+    enum exec_origin_kind origin;
     unsigned         count;
     struct request  *frame[VIEW_REPLICAS_MAX];
 };
@@ -51,5 +55,6 @@ exec_ctx_init(struct exec_ctx *x, struct client *d)
     x->acks.level = WRITE_LEVEL_ONE;
     x->acks.missed = false;
     x->acks.is_retry = false;
+    x->acks.origin = EXEC_OF_CLIENT;
     x->acks.count = 0;
 }

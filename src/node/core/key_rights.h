@@ -26,6 +26,19 @@ key_rights_is_discovery(const struct command *c)
     return (c->op == OP_GET || c->op == OP_GETS) && slice_is(c->key, COMMAND_CLUSTER_KEY);
 }
 
+/* True for a command between regions that another region has sent. Its handler keeps to the pools
+ * that travel. */
+static inline bool
+key_rights_admit_region(const struct tenant *t, const struct command *c)
+{
+    bool is_region = op_has(c->op, CMD_REGION) && t->state == TENANT_NAMED;
+
+    for (unsigned i = 0; is_region && i < t->limit_count; i++) {
+        is_region = t->limit[i].as == &t->limit[i].pools->region;
+    }
+    return is_region;
+}
+
 /* True if t has the right that the command needs. Marks the "mg" of a reader as such. */
 static inline bool
 key_rights_admit(const struct tenant *t, struct command *c)

@@ -44,6 +44,7 @@ struct link_stats;
 struct member_request;
 struct prefix_traffic;
 struct slow_commands_history;
+struct regions;
 struct stampedes;
 struct stats_prefix;
 struct stats_survey;
@@ -126,6 +127,7 @@ struct node {
     struct gateway_inbox  inbox;      /* of a gateway */
     struct near_table    *near;       /* node/core/near_table.h; NULL unless it is a gateway */
     struct refill_table  *refills;    /* node/core/refill_table.h */
+    struct regions       *regions;    /* node/core/regions.h */
     struct request_dedup *requests;   /* node/replication/request_dedup.h */
     /* NULL without a write-ahead log. Owned by the node; set before workers are created. */
     struct wal_buffer    *wal;
@@ -207,6 +209,7 @@ struct node {
     /* During a stop: nodes that have fetched what they take over, and the last time one asked */
     _Atomic uint64_t      taken_over;
     _Atomic(usec_t)       fetched_at;
+    _Atomic bool          holds_stop; /* its last changes have yet to leave the cluster */
     _Atomic(usec_t)       moved_at;   /* ... and the last progress of any transfer */
     struct key_filter    *stand_in_keys;  /* node/replication/resync/stand_in.h */
     _Atomic uint64_t      stand_in_ended; /* view_stand_in.since of the last one that is void */

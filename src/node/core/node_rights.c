@@ -20,7 +20,7 @@ tenants_add(struct buf *lines, enum login_mark mark, const struct pools *p)
     for (unsigned i = 0; ok && p != NULL && i < p->tenant_count; i++) {
         ok = login_names_add(lines, mark, p->tenant[i].name);
     }
-    return ok;
+    return ok && (p == NULL || !p->has_regions || login_names_add(lines, mark, p->region.name));
 }
 
 /* If no live member has the setting, those names count that all have had in theirs. */

@@ -38,6 +38,7 @@ route_command(const struct worker *w, const struct command *c)
 static inline bool
 route_is_understood(const struct worker *w, const struct command *c, uint16_t node)
 {
-    return !op_has(c->op, CMD_TRANSACTION) || node >= w->view->count ||
-           member_can(&w->view->node[node].info, CAN_TRANSACTIONS);
+    return !op_has(c->op, CMD_TRANSACTION | CMD_REGION) || node >= w->view->count ||
+           member_can(&w->view->node[node].info,
+                      op_has(c->op, CMD_REGION) ? CAN_REGIONS : CAN_TRANSACTIONS);
 }

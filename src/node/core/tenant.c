@@ -5,6 +5,7 @@
 #include "settings/login_names.h"
 #include "types/key_scope.h"
 #include "types/limits.h"
+#include "types/region.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -146,7 +147,10 @@ stranger_resolve(struct tenant *t)
     for (unsigned i = 0; i < RIGHTS_NEWS_ASKED; i++) {
         has_list |= table->lists[i] != NULL;
     }
-    if (has_list || mark == LOGIN_TENANT) {
+    bool is_region = slice_is(t->login, REGION_LOGIN) &&
+                     SETTINGS_LIVE(t->node->settings->cluster.region[0]) != '\0';
+
+    if (has_list || mark == LOGIN_TENANT || is_region) {
         return TENANT_UNNAMED;
     }
     if (is_closed) {
@@ -253,30 +257,11 @@ tenant_writes(const struct tenant *t, struct slice prefix)
     return tenant_right_to_key(t, prefix) == POOL_RIGHT_WRITE;
 }
 
-/* Returns false if the scope is full. */
-static bool
-scope_add(struct key_scope *scope, struct slice prefix, bool includes)
-{
-    uint64_t entry = key_scope_entry(prefix, includes);
-
-    for (uint32_t i = 0; i < scope->count; i++) {
-        if (scope->entry[i] == entry) {
-            return true;
-        }
-    }
-    if (scope->count == KEY_SCOPE_ENTRIES) {
-        return false;
-    }
-    scope->entry[scope->count++] = entry;
-    scope->id += key_scope_digest(entry);
-    return true;
-}
-
 void
 tenant_scope(const struct tenant *t, struct slice prefix, struct key_scope *ret)
 {
     ret->id = ret->count = 0;
-    bool fits = !tenant_writes(t, prefix) || scope_add(ret, prefix, true);
+    bool fits = !tenant_writes(t, prefix) || key_scope_add(ret, prefix, true);
 
     for (const struct tenant_limit *l = t->limit; l < t->limit + t->limit_count; l++) {
         for (unsigned i = 0; fits && i < l->pools->prefix_count; i++) {
@@ -289,7 +274,7 @@ tenant_scope(const struct tenant *t, struct slice prefix, struct key_scope *ret)
 
             /* A prefix needs an entry only if the right changes with its last byte. */
             fits = writes == tenant_writes(t, slice_of(longer.ptr, longer.len - 1)) ||
-                   scope_add(ret, longer, writes);
+                   key_scope_add(ret, longer, writes);
         }
     }
     if (!fits) {

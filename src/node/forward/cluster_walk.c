@@ -216,7 +216,8 @@ result_take(struct client *d, node_id from, const struct walk_result *result)
     if (walk->may_raise) { /* the count is that of its late steps */
         walk->restarts = (uint32_t)num_max_u64(walk->restarts, part->count);
     }
-    if (walk->may_raise || (walk->action == WALK_STAMP && !walk->checks_version)) {
+    if (walk->may_raise ||
+        (walk->action == WALK_STAMP && !walk->checks_version && !walk->has_version)) {
         walk->version = num_max_u64(walk->version, result->version);
     }
 }
@@ -299,7 +300,7 @@ action_advance(struct key_walk *walk, const struct view *v)
         walk->checks_version = false;
         walk->action = WALK_APPLY;
         walk->first_version = walk->version;
-        walk->may_raise = version_may_be_raised(walk, v);
+        walk->may_raise = !walk->has_version && version_may_be_raised(walk, v);
     } else {
         walk->checks_version = walk->action == WALK_STAMP;
         walk->action += !walk->checks_version;
@@ -365,6 +366,7 @@ step_next(const struct client *d, uint64_t cursor)
         .cursor = cursor,
         .version = walk->action == WALK_SWEEP ? walk->first_version : walk->version,
         .may_raise = walk->may_raise,
+        .is_of_region = walk->is_of_region && walk->action == WALK_APPLY,
         .text = slice_of(walk->text, walk->text_len),
     };
 

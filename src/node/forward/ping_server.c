@@ -1,5 +1,6 @@
 #include "node/forward/ping_server.h"
 #include "node/core/hit_meter.h"
+#include "node/core/regions.h"
 #include "node/forward/eviction_relay.h"
 #include "node/peer/peers.h"
 #include "node/stats/sync_verdict.h"
@@ -34,6 +35,11 @@ ping_server_answer(struct client *d, struct gateway_server *gateway, const struc
 
         peer_write_totals(&totals, w->tx + w->tx_used + PEER_HEADER + pong.body_len);
         pong.body_len += PEER_TOTALS;
+    }
+    if (ping.wants_hits && !ping.is_gateway && !ping.wants_totals) {
+        char *end = w->tx + w->tx_used + PEER_HEADER + pong.body_len;
+
+        pong.body_len += (uint32_t)regions_write_report(w->node, end);
     }
     struct peer_frame reply = peer_control_write_pong(&pong);
 

@@ -81,10 +81,10 @@ remote_command(struct client *d, const struct command *c, uint16_t target)
     struct reply r = { 0 };
     struct item *item;
 
-    if (!c->has_value) {
-        remote_send(d, c, target, PEER_VALUE_NONE, NULL);
-    } else if (!route_is_understood(w, c, target)) {
+    if (!route_is_understood(w, c, target)) {
         remote_fail(d, c, RPL_PEER_IS_OLD);
+    } else if (!c->has_value) {
+        remote_send(d, c, target, PEER_VALUE_NONE, NULL);
     } else if (!c->value.ptr) {
         execute_bad_chunk(w, c, &r);
         client_reply(d, c, &r);

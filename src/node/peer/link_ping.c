@@ -1,5 +1,6 @@
 #include "node/peer/link_ping.h"
 #include "node/core/hit_meter.h"
+#include "node/core/regions.h"
 #include "node/peer/link_gateway.h"
 #include "node/peer/peers.h"
 #include "proto/app_codec.h"
@@ -237,6 +238,10 @@ link_ping_answered(struct link *l, const struct peer_frame *f, struct slice body
         link_stats_set(l->row, PEER_ROW_OWN_RATE, hit_meter_read(l->peers->worker->node, now).rate);
     }
     sizes_keep(l, body);
+    if (body.len >= PEER_HITS + PEER_SIZES && !l->peers->worker->view->is_gateway) {
+        regions_take_report(l->peers->worker->node, l->node,
+                            slice_from(body, PEER_HITS + PEER_SIZES));
+    }
     link_stats_set(l->row, PEER_ROW_WORKS_UNTIL, until);
     link_show(l, now);
     return true;

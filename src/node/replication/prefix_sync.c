@@ -27,11 +27,13 @@ prefix_sync_learn(struct worker *w, const struct removal_note *note)
     }
 }
 
-void
+bool
 prefix_sync_apply(struct worker *w, const struct removal_note *note)
 {
-    (void)store_delete_prefix(w->ctx, note);
+    bool is_news = store_delete_prefix(w->ctx, note);
+
     rule_pass_on(w, note);
+    return is_news;
 }
 
 /* Returns false if the link cannot take them now. */

@@ -1,6 +1,7 @@
 #include "node/replication/replicate.h"
 #include "cluster/view_quorum.h"
 #include "node/core/overload_log.h"
+#include "node/core/regions.h"
 #include "node/peer/peers.h"
 #include "node/replication/copies/copy_role.h"
 #include "node/replication/copies/key_heat.h"
@@ -242,6 +243,9 @@ send_to_replicas(struct exec_ctx *x, const struct store_txn *t, const struct sto
     uint16_t target[VIEW_REPLICAS_MAX];
     unsigned n = view_replicas(w->view, t->key, t->hash, target);
 
+    if (regions_travel(w->node) && x->acks.origin == EXEC_OF_CLIENT) {
+        regions_queue_change(w, record);
+    }
     r.request = x->request;
     r.known = is_touch;
     if (r.request != 0) {
@@ -271,7 +275,8 @@ item_rank(const struct exec_ctx *x, struct store_txn *t)
     unsigned reads = store_is_full(n->store) ? key_heat_grade(n->heat, t->hash) : 0;
 
     if (x->acks.level > (enum write_level)SETTINGS_LIVE(n->settings->cluster.write_level) &&
-        reads < PREFERRED_READS) {
+        reads < PREFERRED_READS &&
+        (x->acks.origin != EXEC_OF_REGION || worker_level_of(x->worker, t->key) != WRITE_LEVEL_ONE)) {
         reads = PREFERRED_READS;
     }
     if (reads > 0) {
@@ -326,22 +331,31 @@ replicate_touch(struct exec_ctx *x, struct store_txn *t)
     change_send(x, t, true);
 }
 
+void
+replicate_record(struct exec_ctx *x, struct store_txn *t, const struct store_record *r)
+{
+    struct worker *w = x->worker;
+
+    if (w->node->wal) { /* an evicted record may still lie in the log */
+        wal_buffer_put(w->node->wal, w->index, w->ctx, r);
+    }
+    if (w->view) {
+        send_to_replicas(x, t, r, false);
+    }
+    store_unlock(t);
+}
+
 /* Deletes a key that is absent here. Only replicas that have it store a tombstone. */
 static void
 replicate_absence(struct exec_ctx *x, struct store_txn *t)
 {
-    struct worker *w = x->worker;
     struct store_record r;
 
     if (store_txn_absent_record(t, &r)) {
-        if (w->node->wal) { /* an evicted record may still lie in the log */
-            wal_buffer_put(w->node->wal, w->index, w->ctx, &r);
-        }
-        if (w->view) {
-            send_to_replicas(x, t, &r, false);
-        }
+        replicate_record(x, t, &r);
+    } else {
+        store_unlock(t);
     }
-    store_unlock(t);
 }
 
 void
@@ -362,18 +376,20 @@ replicate_delete(struct exec_ctx *x, struct store_txn *t)
 }
 
 void
-replicate_miss(struct exec_ctx *x, struct store_txn *t)
+replicate_miss(struct exec_ctx *x, struct store_txn *t, bool ends_key)
 {
     const struct worker *w = x->worker;
     struct exec_ctx unawaited;
 
     /* The client of such a retry hears of an unknown outcome, and a replica may have its result. */
     if (!w->view || (x->acks.is_retry && x->acks.level == WRITE_LEVEL_QUORUM) ||
-        !view_lacks(w->view, w->view->self, t->key, t->hash, true)) {
+        !(view_lacks(w->view, w->view->self, t->key, t->hash, true) ||
+          (ends_key && regions_travel(w->node)))) {
         store_unlock(t);
         return;
     }
     exec_ctx_init(&unawaited, x->client);
+    unawaited.acks.origin = ends_key ? EXEC_OF_CLIENT : EXEC_OF_MISS;
     replicate_delete(&unawaited, t);
 }
 

@@ -33,18 +33,23 @@ void replicate_touch(struct exec_ctx *x, struct store_txn *t);
 /* The same for deleting a key that is absent here, but may exist on replicas. */
 void replicate_delete(struct exec_ctx *x, struct store_txn *t);
 /* The same for a command that would have changed the key, had it been here. Its client takes the
- * key for absent, so a value that only another node or a takeover has must not come back. */
-void replicate_miss(struct exec_ctx *x, struct store_txn *t);
+ * key for absent, so a value that only another node or a takeover has must not come back.
+ * ends_key: it would have removed the key, so it counts as a delete in other regions too. */
+void replicate_miss(struct exec_ctx *x, struct store_txn *t, bool ends_key);
+/* Logs and replicates a record that has not changed the store, and unlocks the key. */
+void replicate_record(struct exec_ctx *x, struct store_txn *t, const struct store_record *r);
 
 /* Ends a transaction. Costs two tests on a single node without a write-ahead log. */
 static inline void
 replicate_unlock(struct exec_ctx *x, struct store_txn *t)
 {
     refill_stored(x->worker, t);
-    if (__builtin_expect(x->worker->replicates, 0) && (t->changed || !t->old)) {
-        (t->changed ? replicate_change : replicate_miss)(x, t);
-    } else {
+    if (__builtin_expect(!x->worker->replicates, 1) || (!t->changed && t->old)) {
         store_unlock(t);
+    } else if (t->changed) {
+        replicate_change(x, t);
+    } else {
+        replicate_miss(x, t, false);
     }
 }
 
@@ -57,6 +62,8 @@ replicate_unlock_touched(struct exec_ctx *x, struct store_txn *t, bool ends_key)
     if (__builtin_expect(x->worker->replicates, 0) && t->changed) {
         refill_stored(x->worker, t); /* mg N */
         replicate_touch(x, t);
+    } else if (__builtin_expect(x->worker->replicates, 0) && ends_key && !t->old) {
+        replicate_miss(x, t, true);
     } else if (t->old || ends_key || store_has_been_full(store_of(t->ctx))) {
         replicate_unlock(x, t);
     } else {

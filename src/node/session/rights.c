@@ -16,7 +16,7 @@ static const struct {
     { OP_STATS, "items slabs sizes conns clients metrics latency sizing compression findings",
       NULL },
     { OP_STATS, "node local totals cluster ring peers gateways history persist flash", NULL },
-    { OP_STATS, "extstore settings hotkeys slow apps prefixes cachedump pools", NULL },
+    { OP_STATS, "extstore settings hotkeys slow apps prefixes cachedump pools regions", NULL },
     { OP_STATS, "detail", "dump" },
     { OP_STATS, "member", NULL },
     { OP_LRU_CRAWLER, "metadump mgdump", NULL },
@@ -123,7 +123,10 @@ command_admit(struct client *d, struct command *c, struct worker_mark *mark)
     if (c->protocol == PROTO_TEXT && mark->parser.text.in_keys && t->is_line_admitted) {
         return true;
     }
-    return op_has(c->op, CMD_TENANT) && key_admit(d, c, &mark->target) &&
+    if (!op_has(c->op, CMD_TENANT)) {
+        return key_rights_admit_region(t, c);
+    }
+    return key_admit(d, c, &mark->target) &&
            (!command_has_more_keys(c) || t->state != TENANT_NAMED ||
             line_admit(t, d->worker->key_prefix, c, mark));
 }

@@ -460,7 +460,7 @@ static const struct {
     { "clients", stats_clients_emit, true }, { "slow", stats_slow_emit, true },
     { "gateways", stats_gateways_emit, true }, { "flash", stats_flash_emit, true },
     { "findings", own_findings_emit, false },
-    { "pools", stats_pools_emit, true },
+    { "pools", stats_pools_emit, true },     { "regions", stats_regions_emit, true },
 };
 
 static void

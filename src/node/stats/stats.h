@@ -104,6 +104,8 @@ void stats_peers_emit(struct stats_sink *s);
 void stats_apps_emit(struct stats_sink *s);
 
 void stats_pools_emit(struct stats_sink *s);
+/* The rows of "stats regions". */
+void stats_regions_emit(struct stats_sink *s);
 /* The rows of "stats gateways". */
 void stats_gateways_emit(struct stats_sink *s);
 

@@ -19,6 +19,7 @@ static const char *const allowed[] = {
     "stats findings", "stats flash", "stats gateways",     "stats items",       "stats latency",
     "stats metrics",  "stats node",  "stats peers",        "stats persist",     "stats pools",
     "stats prefixes", "stats ring",  "stats settings all", "stats sizing",      "stats slabs",
+    "stats regions",
 };
 
 struct stats_member {

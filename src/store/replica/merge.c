@@ -100,6 +100,7 @@ record_finish(struct item *it, const struct store_record *r)
     if (meta & ITEM_HAS_EXT) {
         struct item_ext x = item_ext(it, meta);
         x.touches = (uint16_t)(r->touches < UINT16_MAX ? r->touches : UINT16_MAX);
+        x.expires = r->import == STORE_IMPORT_REGION ? r->expires : x.expires;
         item_set_ext(it, meta, x);
     }
 }
@@ -208,7 +209,9 @@ txn_judge_import(const struct store_txn *t, struct store_record *r)
     bool is_held = t->raw != NULL && !meta_is_unverified(item_meta(t->raw)) &&
                    item_load_version(t->raw) >= r->version;
 
-    r->as_of = r->version + 1; /* evictions of its own batch cast no doubt */
+    if (r->import != STORE_IMPORT_REGION) {
+        r->as_of = r->version + 1; /* evictions of its own batch cast no doubt */
+    }
     enum tombstone_gc_verdict verdict = tombstone_gc_judge(s, t->hash, r);
 
     if (verdict == RECORD_OUTDATED) {
@@ -216,6 +219,11 @@ txn_judge_import(const struct store_txn *t, struct store_record *r)
     }
     if (r->import == STORE_IMPORT_TRUSTED) {
         return STORE_MERGED;
+    }
+    if (r->import == STORE_IMPORT_REGION) {
+        bool has_value = t->raw != NULL && !meta_is_deletion(item_meta(t->raw));
+
+        return verdict == RECORD_IN_DOUBT && !has_value ? STORE_PURGED : STORE_MERGED;
     }
     if (is_held || store_is_flushed(s, r->key, r->version)) {
         return STORE_OLDER;

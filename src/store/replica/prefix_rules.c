@@ -172,8 +172,11 @@ rule_is_superseded(const struct prefix_shard *shard, uint32_t at)
 bool
 prefix_rules_is_needed(const struct store *s, uint64_t number, uint64_t version)
 {
-    /* A standalone node needs a rule only until its sweep. */
-    uint64_t horizon = s->config.tombstone_life != 0 ? LOAD(s->removals.horizon) : UINT64_MAX;
+    /* A standalone node needs a rule only until its sweep. A region that is away must not make
+     * deletions fail, and can do with the doubt that a rule leaves. */
+    uint64_t horizon = s->config.tombstone_life != 0
+                           ? tombstone_gc_horizon(s, LOAD(s->removals.whole))
+                           : UINT64_MAX;
 
     return number > LOAD(s->prefixes.swept) || version >= horizon;
 }

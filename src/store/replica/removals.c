@@ -411,6 +411,17 @@ word_add(struct removals *r, const struct removal_note *word, uint64_t now)
     }
 }
 
+/* The files of a node have several: its last mark counts, and the first `since`. */
+static void
+mark_add(struct removals *r, const struct removal_note *note)
+{
+    if (!note->is_learned && note->hash == REMOVAL_NOTE_MARK_HASH) {
+        store_raise(&r->mark, note->version);
+    } else if (!note->is_learned && (load(&r->since) == 0 || note->version < load(&r->since))) {
+        r->since = note->version;
+    }
+}
+
 void
 removals_clear(struct removals *r)
 {
@@ -443,6 +454,8 @@ removals_add(struct removals *r, const struct removal_note *note, uint64_t now)
     case REMOVAL_NOTE_KEY:
         if (note->hash == REMOVALS_LOST_HASH) {
             store_raise(&r->lost, note->version);
+        } else if (note->hash == REMOVAL_NOTE_MARK_HASH || note->hash == REMOVAL_NOTE_SINCE_HASH) {
+            mark_add(r, note);
         } else {
             key_add(r, note, now);
         }
@@ -561,10 +574,15 @@ removals_read(struct removals *r, uint64_t *cursor, struct store_removals *ret)
         bucket_read(r, &r->buckets[(*cursor)++], ret);
         return true;
     }
-    if (*cursor == r->count && load(&r->lost) != 0) {
-        ret->note[ret->count++] = (struct removal_note){ .kind = REMOVAL_NOTE_KEY,
-                                                         .hash = REMOVALS_LOST_HASH,
-                                                         .version = load(&r->lost) };
+    const struct removal_note special[] = {
+        { .kind = REMOVAL_NOTE_KEY, .hash = REMOVALS_LOST_HASH, .version = load(&r->lost) },
+        { .kind = REMOVAL_NOTE_KEY, .hash = REMOVAL_NOTE_MARK_HASH, .version = load(&r->mark) },
+        { .kind = REMOVAL_NOTE_KEY, .hash = REMOVAL_NOTE_SINCE_HASH, .version = load(&r->since) },
+    };
+
+    for (size_t i = 0; *cursor == r->count && i < sizeof special / sizeof special[0]; i++) {
+        ret->note[ret->count] = special[i];
+        ret->count += special[i].version != 0;
     }
     /* The floors come last, since reading a bucket can raise them. */
     for (; *cursor - r->count < STORE_PARTS && ret->count < FLOORS_AT_ONCE; ++*cursor) {

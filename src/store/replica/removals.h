@@ -44,6 +44,9 @@ struct removals {
     uint8_t scale;                     /* that count, as in a note */
     const struct pools *_Atomic pools; /* tells the levels; may be NULL */
     _Atomic uint64_t horizon;
+    _Atomic uint64_t whole;               /* see store_none_away_at() */
+    _Atomic uint64_t not_held;            /* the complement of store_hold_removals() */
+    _Atomic uint64_t mark, since;         /* struct store_region_marks */
     _Atomic uint64_t forgotten;           /* the floor of versions below the horizon */
     _Atomic uint64_t lost;                /* removals up to this version may be unknown */
     _Atomic uint64_t newest_word;         /* highest version of words from notes */

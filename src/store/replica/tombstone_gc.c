@@ -10,6 +10,7 @@
  * are kept past their expiry, because they are exact. A standalone node has no tombstones, and
  * notes no removals.
  */
+#include "base/num.h"
 #include "store/flash/stub_layout.h"
 #include "store/store_impl.h"
 #include "store/touch_rank.h"
@@ -270,14 +271,75 @@ store_note_lost_removals(struct store *s, usec_t now)
     removals_add(&s->removals, &note, note.version);
 }
 
-void
-store_none_away_at(struct store *s, uint64_t version)
+uint64_t
+tombstone_gc_horizon(const struct store *s, uint64_t whole)
 {
     usec_t transit = transit_time(s);
     uint64_t lag = versions_in(transit > ABSENCE_NOTICE ? transit : ABSENCE_NOTICE);
 
-    atomic_store_explicit(&s->removals.horizon, version > lag ? version - lag : 0,
+    return whole > lag ? whole - lag : 0;
+}
+
+/* Both callers repeat it often, so a race between them does not last. */
+static void
+horizon_update(struct store *s)
+{
+    uint64_t whole = num_min_u64(s->removals.whole, ~s->removals.not_held);
+
+    atomic_store_explicit(&s->removals.horizon, tombstone_gc_horizon(s, whole),
                           memory_order_relaxed);
+}
+
+void
+store_none_away_at(struct store *s, uint64_t version)
+{
+    s->removals.whole = version;
+    horizon_update(s);
+}
+
+uint64_t
+store_none_away_until(const struct store *s)
+{
+    return s->removals.whole;
+}
+
+/* -- other regions ----------------------------------------------------------------------------- */
+
+void
+store_hold_removals(struct store *s, uint64_t version)
+{
+    s->removals.not_held = ~version;
+    horizon_update(s);
+}
+
+struct store_region_marks
+store_region_marks(const struct store *s)
+{
+    return (struct store_region_marks){ s->removals.mark, s->removals.since };
+}
+
+void
+store_set_region_marks(struct store *s, struct store_region_marks marks)
+{
+    s->removals.mark = marks.mark;
+    s->removals.since = marks.since;
+}
+
+bool
+store_has_flushed(const struct store *s, struct slice key, uint64_t version)
+{
+    return version <= atomic_load_explicit(&s->floor, memory_order_relaxed) ||
+           prefix_rules_kill(&s->prefixes, key, version);
+}
+
+enum store_merged
+store_judge_absent(struct store *s, const struct store_record *r)
+{
+    if (store_has_flushed(s, r->key, num_max_u64(r->version, r->as_of)) ||
+        tombstone_gc_judge(s, store_hash(r->key), r) != RECORD_CURRENT) {
+        return STORE_PURGED;
+    }
+    return store_has_flushed(s, r->key, r->version) ? STORE_REFUSED : STORE_MISSING;
 }
 
 /* -- tombstones -------------------------------------------------------------------------------- */

@@ -1,0 +1,288 @@
+/*
+ * exec_region.c - executes the commands of other regions, and of this node's agent for them.
+ *
+ * proto/region_codec.h describes them. They touch only the pools that travel; for other keys they
+ * succeed without effect, because the regions notice different pools by their status. A change is
+ * acknowledged once all replicas have it, and does not travel on. Tested in t/sim/regions.c and
+ * t/cluster/regions.py.
+ */
+#include "base/num.h"
+#include "node/command/exec_impl.h"
+#include "node/core/regions.h"
+#include "proto/region_codec.h"
+#include "store/store_pools.h"
+
+struct lookup {
+    struct slice key;
+    struct store_record found; /* without key and value; version 0: there is none */
+};
+
+static void
+lookup_take(void *arg, const struct store_record *r)
+{
+    struct lookup *l = arg;
+
+    if (slice_eq(r->key, l->key)) {
+        l->found = *r;
+    }
+}
+
+static struct store_record
+record_find(struct worker *w, const struct command *c)
+{
+    struct lookup l = { .key = c->key };
+
+    store_show(w->ctx, c->hash, STORE_VERIFIED | STORE_NO_VALUES, lookup_take, &l);
+    return l.found;
+}
+
+/* Returns the pool of the key if it travels in that way, or else NULL. */
+static const struct pool *
+pool_of(const struct worker *w, struct slice key, enum pool_regions way)
+{
+    const struct pool *pool = regions_pool_of(settings_pools(w->node->settings), key);
+
+    return pool != NULL && pool->regions == way ? pool : NULL;
+}
+
+/* Removals from before this region had others cast no doubt. */
+static uint64_t
+as_of(const struct worker *w, const struct command *c)
+{
+    return num_max_u64(c->initial, store_region_marks(w->node->store).since);
+}
+
+static void
+change_begin(struct exec_ctx *x)
+{
+    x->acks.level = WRITE_LEVEL_ALL;
+    x->acks.origin = EXEC_OF_REGION;
+    x->request = 0;
+}
+
+/* A miss makes the sender ask again. */
+static void
+record_reply(struct worker *w, const struct command *c, const struct store_record *held,
+             struct reply *r)
+{
+    struct store_hit h;
+    enum store_found found = store_get(w->ctx, c->key, c->hash, STORE_PEEK, &h);
+
+    r->code = RPL_MISS;
+    if (found == STORE_HIT && h.version != held->version && h.pinned != NULL) {
+        store_unpin(w->ctx, h.pinned);
+    }
+    if ((found != STORE_HIT && found != STORE_ON_FLASH) || h.version != held->version) {
+        return;
+    }
+    *r = (struct reply){
+        .code = RPL_HIT,
+        .version = held->version,
+        .idle = held->touches,
+        .client_flags = held->client_flags,
+        .ttl = held->expires != 0 ? store_epoch(w->node->store) + held->expires : 0,
+        .cas = held->cas,
+        .stale = held->stale,
+        .sent = held->win_sent,
+        .key_binary = held->key_binary,
+        .value_len = h.value_len,
+    };
+    if (found == STORE_ON_FLASH) {
+        exec_reply_place(r, h.place);
+    } else {
+        r->value = h.value;
+        r->pinned = h.pinned;
+    }
+}
+
+/* A refill can hide a delete, so any later record or removal counts. */
+static enum reply_code
+judge_deletes(struct worker *w, const struct command *c)
+{
+    struct store_record probe = { .key = c->key, .version = as_of(w, c), .as_of = as_of(w, c) };
+    bool is_unchanged = record_find(w, c).version < probe.version &&
+                        store_judge_absent(w->node->store, &probe) == STORE_MISSING;
+
+    return is_unchanged ? RPL_DONE : RPL_EXISTS;
+}
+
+static void
+judge_writes(struct worker *w, const struct command *c, struct reply *r)
+{
+    struct store *s = w->node->store;
+    struct store_record held = record_find(w, c);
+    struct store_record theirs = { .key = c->key,
+                                   .version = c->meta.new_cas,
+                                   .touches = (uint16_t)c->meta.vivify_ttl,
+                                   .as_of = as_of(w, c) };
+    int order = held.version != theirs.version ? num_order(held.version, theirs.version)
+                : held.tombstone               ? 0
+                                               : num_order(held.touches, theirs.touches);
+
+    if (order > 0 && !held.tombstone) {
+        record_reply(w, c, &held, r);
+    } else if (order >= 0) {
+        r->code = order > 0 ? RPL_EXISTS : RPL_DONE;
+    } else if (held.version != 0 && !held.tombstone) {
+        r->code = RPL_NOT_FOUND;
+    } else {
+        enum store_merged verdict = store_judge_absent(s, &theirs);
+        /* It would evict a key that this region uses. */
+        bool lacks_room = store_is_full(s) && !store_pool_is_reserved(s, c->key) &&
+                          worker_level_of(w, c->key) == WRITE_LEVEL_ONE;
+
+        r->code = verdict == STORE_PURGED                   ? RPL_EXISTS
+                  : verdict == STORE_MISSING && !lacks_room ? RPL_NOT_FOUND
+                                                            : RPL_DONE;
+    }
+}
+
+/* Over an absent key it leaves a note instead of a tombstone, which could hide a later note. */
+static enum reply_code
+values_erase(struct exec_ctx *x, struct slice key, uint64_t version)
+{
+    struct store_record tombstone = store_tombstone_over(x->worker->ctx, key, version);
+    struct store_txn t;
+
+    tombstone.version = version;
+    tombstone.only_over = true;
+    enum store_merged end =
+        version != 0 ? store_merge_lock(x->worker->ctx, &tombstone, &t) : STORE_FUTURE;
+
+    if (end == STORE_FUTURE) {
+        return RPL_META_VERSION;
+    }
+    if (end == STORE_MERGED) {
+        replicate_unlock(x, &t);
+    } else if (t.raw == NULL) {
+        replicate_record(x, &t, &tombstone); /* a replica may have outlived an eviction */
+    } else {
+        store_unlock(&t);
+    }
+    return RPL_DONE;
+}
+
+static void
+key_delete(struct exec_ctx *x, const struct command *c, struct reply *r)
+{
+    if (c->meta.mode == REGION_VERB_DELETE) {
+        regions_queue(x->worker, (struct region_entry){ .step = REGION_STEP_AGAIN }, c->key);
+    }
+    exec_delete(x, &(struct command){ .op = OP_DELETE, .key = c->key, .hash = c->hash }, r);
+    r->code = RPL_DONE;
+}
+
+/* This node's agent carries it out, and the node is not in sync until it has. */
+static void
+prefix_delete(struct worker *w, const struct command *c)
+{
+    struct slice prefix = exec_has(c, 'I') ? c->key : slice_from(c->key, 1);
+    uint64_t version = c->meta.new_cas;
+
+    if (pool_of(w, prefix, version != 0 ? POOL_REGIONS_WRITES : POOL_REGIONS_DELETES)) {
+        regions_queue(w, (struct region_entry){ .step = REGION_STEP_WALK, .version = version },
+                      prefix);
+    }
+}
+
+static void
+status_reply(struct worker *w, const struct command *c, struct reply *r)
+{
+    struct region_status status = regions_status(w->node, c->key, w->now);
+
+    w->blob.len = 0;
+    r->code = region_codec_write_status(&w->blob, &status) ? RPL_BLOB : RPL_NO_MEMORY_STATS;
+    r->value = slice_of(w->blob.ptr, w->blob.len);
+}
+
+void
+exec_region(struct exec_ctx *x, const struct command *c, struct reply *r)
+{
+    struct worker *w = x->worker;
+    const struct pool *pool = regions_pool_of(settings_pools(w->node->settings), c->key);
+    bool is_of_deletes = pool != NULL && pool->regions == POOL_REGIONS_DELETES;
+    struct store_record held;
+
+    change_begin(x);
+    r->code = RPL_DONE;
+    switch (c->meta.mode) {
+    case REGION_VERB_READ:
+        held = pool != NULL ? record_find(w, c) : (struct store_record){ 0 };
+        r->code = RPL_NOT_FOUND;
+        if (held.version != 0 && !held.tombstone) {
+            record_reply(w, c, &held, r);
+        }
+        break;
+    case REGION_VERB_JUDGE:
+        if (is_of_deletes) {
+            r->code = judge_deletes(w, c);
+        } else if (pool != NULL) {
+            judge_writes(w, c, r);
+        }
+        break;
+    case REGION_VERB_ERASE:
+        r->code = pool != NULL ? values_erase(x, c->key, c->meta.new_cas) : RPL_DONE;
+        break;
+    case REGION_VERB_DELETE:
+    case REGION_VERB_AGAIN:
+        if (is_of_deletes) {
+            key_delete(x, c, r);
+        }
+        break;
+    case REGION_VERB_PREFIX:
+        prefix_delete(w, c);
+        break;
+    case REGION_VERB_STATUS:
+        status_reply(w, c, r);
+        break;
+    default:
+        r->code = RPL_BAD_FORMAT;
+    }
+}
+
+void
+exec_region_store(struct exec_ctx *x, const struct command *c, struct item **item, struct reply *r)
+{
+    struct worker *w = x->worker;
+    struct store_record record = { .key = c->key,
+                                   .item = *item,
+                                   .expires = store_expiry(w->ctx, c->exptime),
+                                   .version = c->meta.new_cas,
+                                   .touches = (uint16_t)c->meta.vivify_ttl,
+                                   .stale = (c->meta.recache_ttl & REGION_MARK_STALE) != 0,
+                                   .win_sent = (c->meta.recache_ttl & REGION_MARK_WIN_SENT) != 0,
+                                   .as_of = as_of(w, c),
+                                   .import = STORE_IMPORT_REGION };
+    struct store_txn t;
+
+    r->code = record.version != 0 ? RPL_DONE : RPL_META_VERSION;
+    if (record.version == 0 || !pool_of(w, c->key, POOL_REGIONS_WRITES)) {
+        return;
+    }
+    /* The sender may have missed a change that this region has had and lost. */
+    bool needs_check = record.version <= atomic_load(&w->node->regions->check_until) &&
+                       record_find(w, c).version != record.version;
+    enum store_merged end = store_merge_lock(w->ctx, &record, &t);
+
+    *item = NULL;
+    change_begin(x);
+    if (end == STORE_FUTURE) {
+        r->code = RPL_META_VERSION;
+        return;
+    }
+    if (end == STORE_MERGED) {
+        replicate_unlock(x, &t);
+    } else {
+        store_unlock(&t);
+    }
+    if (end == STORE_MERGED && needs_check) {
+        regions_queue(w,
+                      (struct region_entry){ .step = REGION_STEP_JUDGE,
+                                             .version = record.version,
+                                             .touches = (uint16_t)record.touches,
+                                             .stamp = c->initial },
+                      c->key);
+    } else if (end == STORE_PURGED || end == STORE_REFUSED) {
+        r->code = values_erase(x, c->key, record.version + (record.touches != 0));
+    }
+}

@@ -1,0 +1,107 @@
+/*
+ * regions.h - holds what the workers share with the agent that talks to other regions.
+ *
+ * Each worker queues the changes of the pools that travel in an inbox, and never waits: a full
+ * inbox becomes a gap. The agent (node/region/region_agent.h) empties the inboxes, and publishes
+ * what pongs, "mr" and the statistics tell. Tested in t/sim/regions.c and t/cluster/regions.py.
+ */
+#pragma once
+#include "node/core/node.h"
+#include "node/core/region_queue.h"
+#include "types/region.h"
+
+#define REGIONS_REASON_MAX 160u /* bytes, with the NUL */
+
+struct store_record;
+
+struct regions_inbox {
+    _Alignas(64) struct spin lock;
+    struct region_queue queue;
+    bool has_lost; /* a change is not in the queue */
+};
+
+/* Another member that holds keys. */
+struct regions_member {
+    node_id id;
+    uint64_t run;
+    bool is_out;                 /* it is dead, or has left */
+    bool is_known;               /* the agent's mark while it follows a view */
+    struct region_report report; /* the last of that run */
+};
+
+/* How this node stands with one region. */
+struct regions_row {
+    char name[REGION_NAME_MAX + 1];
+    enum region_state state;
+    char reason[REGIONS_REASON_MAX]; /* printable ASCII; may be empty */
+    unsigned percent;                /* of the comparison */
+    uint64_t synced_until; /* a version: each side has the other's earlier changes; 0: unknown */
+    uint64_t queued;       /* changes that it has not acknowledged */
+    bool is_full;          /* further changes are dropped, and a comparison will follow */
+    uint64_t gaps;         /* comparisons that have begun */
+    uint64_t sent_bytes, received_bytes;
+    uint64_t sent, checked; /* as in a report: the lowest of all members */
+};
+
+/* Zeroed: the node has no regions. */
+struct regions {
+    struct spin lock; /* protects the following, up to the atomic members */
+    struct region_report report;
+    struct region_status status; /* without the members that depend on the sender or the time */
+    unsigned count;              /* of rows; the first is the own region */
+    struct regions_row row[REGIONS_MAX];
+    struct buf members;      /* of struct regions_member; only the agent adds and removes them */
+    unsigned closed_reports; /* pongs since the report has is_closed */
+
+    _Atomic uint64_t check_until; /* see node/region/region_marks.h */
+    _Atomic uint64_t view_seen;   /* the agent uses no earlier view; 0: there is no agent */
+    usec_t log_at;                /* of the maintenance thread */
+    struct regions_inbox inbox[NODE_WORKERS_MAX];
+};
+
+/* Returns NULL if out of memory. */
+struct regions *regions_new(void);
+void regions_free(struct regions *r);
+/* Returns the bytes that the queues may take. Any thread. */
+size_t regions_queue_limit(const struct node *n);
+
+/* These run in the worker's thread, and have no effect on a node without regions. */
+void regions_queue(struct worker *w, struct region_entry e, struct slice key);
+/* Queues a client's change, as far as its pool lets it travel. Call it if regions_travel(). */
+void regions_queue_change(struct worker *w, const struct store_record *r);
+/* Queues the deletion of the keys with a prefix, which the store has applied. With an empty prefix,
+ * it queues each pool's prefix that is deleted up to that version. */
+void regions_queue_deletion(struct worker *w, struct slice prefix, uint64_t version);
+/* Takes the first entry of a scope (types/key_scope.h) that is being deleted. If that is a prefix
+ * within a pool, the node has only its hash, and leaves the deletion to a comparison. */
+void regions_check_scope(struct worker *w, uint64_t entry);
+
+/* Writes this node's report into a member's pong. Returns its bytes, or 0. Any thread. */
+size_t regions_write_report(struct node *n, char *out);
+/* Takes what follows the other figures in a member's pong. Any thread. */
+void regions_take_report(struct node *n, node_id from, struct slice bytes);
+/* Returns the answer to a region that asks with this name. Any thread. */
+struct region_status regions_status(struct node *n, struct slice sender, usec_t now);
+/* Copies the rows, and returns their number. Any thread. */
+unsigned regions_rows(struct node *n, struct regions_row ret[REGIONS_MAX]);
+/* True every few seconds, when the marks are to be logged. The maintenance thread. */
+bool regions_marks_are_due(struct node *n, usec_t now);
+
+/* True if some pool travels. Any thread. */
+static inline bool
+regions_travel(const struct node *n)
+{
+    const struct pools *p = settings_pools(n->settings);
+
+    return __builtin_expect(p != NULL && p->has_regions, 0);
+}
+
+/* Returns the pool of a key or a prefix, which may be empty; NULL unless it travels. */
+static inline const struct pool *
+regions_pool_of(const struct pools *p, struct slice key)
+{
+    const struct pool *pool =
+        p != NULL ? &p->pool[key.len > 0 ? pools_id_of(p, key) : POOLS_DEFAULT] : NULL;
+
+    return pool != NULL && pool->regions != POOL_REGIONS_NONE ? pool : NULL;
+}

@@ -1,0 +1,158 @@
+#include "node/region/region_compare.h"
+#include "store/store_replication.h"
+
+#define GATHER       USEC_PER_SEC /* all members declare the same loss, one after the other */
+#define WINDOW_MIN   64u
+#define WINDOW_MAX   16384u
+#define LATE         (100 * USEC_PER_MSEC) /* beyond the shortest round trip */
+#define SCAN_BUCKETS 8u
+#define SCANS_MAX    128u /* in one step */
+
+struct listing {
+    const struct region_compare *compare;
+    struct region_link *link;
+    const struct pools *pools;
+    bool lacks_memory;
+};
+
+static uint64_t
+version_after(uint64_t version, usec_t time)
+{
+    return store_version_of_time(store_time_of(version) + time);
+}
+
+static void
+listing_add(void *arg, const struct store_record *r)
+{
+    struct listing *l = arg;
+    const struct pool *pool = r->tombstone ? NULL : regions_pool_of(l->pools, r->key);
+    struct region_entry e = { .step = REGION_STEP_JUDGE,
+                              .version = r->version,
+                              .touches = (uint16_t)r->touches,
+                              .bytes = (uint32_t)r->value.len,
+                              .key_len = (uint8_t)r->key.len };
+
+    if (pool != NULL &&
+        (l->compare->pass == REGION_PASS_WRITES
+             ? pool->regions == POOL_REGIONS_WRITES
+             : pool->regions == POOL_REGIONS_DELETES &&
+                   r->version <= version_after(l->compare->lost_until, pool->lag))) {
+        l->lacks_memory |= !region_link_list(l->link, &e, r->key.ptr);
+    }
+}
+
+/* Returns the longest lag of the pools that travel in that way; -1 if there is none. */
+static usec_t
+lag_max(const struct pools *p, enum pool_regions way)
+{
+    usec_t lag = -1;
+
+    for (unsigned id = 0; p != NULL && id < p->id_count; id++) {
+        lag = p->pool[id].regions == way && p->pool[id].lag > lag ? p->pool[id].lag : lag;
+    }
+    return lag;
+}
+
+/* Returns false if the comparison has to pause. */
+static bool
+pace_allows(struct region_compare *c, const struct region_marks_input *in,
+            const struct region_link *l)
+{
+    uint64_t rate = settings_resync_rate(in->node->settings) / (in->count - 1);
+
+    if (c->window_at != l->status_at) {
+        c->window_at = l->status_at;
+        c->window = l->round_trip > l->round_trip_min + LATE ? c->window / 2 : c->window * 3 / 2;
+        c->window = c->window < WINDOW_MIN ? WINDOW_MIN : c->window;
+        c->window = c->window > WINDOW_MAX ? WINDOW_MAX : c->window;
+    }
+    c->paced_at = c->paced_at < in->now - LATE ? in->now - LATE : c->paced_at;
+    c->paced_at += (usec_t)((l->listed_bytes - c->paced_bytes) * USEC_PER_SEC / rate);
+    c->paced_bytes = l->listed_bytes;
+    return c->paced_at <= in->now;
+}
+
+/* Returns true if there is more to list at once. */
+static bool
+pass_scan(struct region_compare *c, const struct region_marks_input *in, struct region_link *link,
+          struct store_ctx *ctx)
+{
+    struct listing l = { c, link, settings_pools(in->node->settings), false };
+
+    if (!region_link_is_up(link) || !pace_allows(c, in, link)) {
+        return false;
+    }
+    for (unsigned scans = 0; scans < SCANS_MAX; scans++) {
+        uint64_t cursor = c->cursor;
+
+        if (link->jobs[REGION_JOB_LISTED] >= c->window) {
+            return false;
+        }
+        bool has_ended = store_scan_kinds(ctx, &cursor, SCAN_BUCKETS, STORE_ANY | STORE_NO_VALUES,
+                                          listing_add, &l);
+
+        if (l.lacks_memory) {
+            return false;
+        }
+        c->cursor = has_ended ? 0 : cursor;
+        if (has_ended) {
+            c->pass++;
+            break;
+        }
+    }
+    return true;
+}
+
+bool
+region_compare_step(struct region_compare *c, struct region_marks *m,
+                    const struct region_marks_input *in, unsigned link, struct store_ctx *ctx)
+{
+    const struct pools *p = settings_pools(in->node->settings);
+    struct region_link *l = &in->link[link];
+
+    if (c->pass == REGION_PASS_NONE && m->own.gap > m->checked[link]) {
+        c->pass = REGION_PASS_DUE;
+        c->due_at = in->now + GATHER;
+    }
+    if (c->pass == REGION_PASS_DUE && in->now >= c->due_at && region_marks_may_compare(m) &&
+        region_link_is_up(l) && region_marks_agree(in, link)) {
+        bool has_writes = link != 0 && lag_max(p, POOL_REGIONS_WRITES) >= 0;
+
+        *c = (struct region_compare){ .pass = has_writes ? REGION_PASS_WRITES : REGION_PASS_LAG,
+                                      .gap = m->own.gap,
+                                      .lost_until = m->own.lost_until,
+                                      .window = WINDOW_MAX / 8,
+                                      .paced_bytes = l->listed_bytes,
+                                      .count = c->count + 1 };
+    }
+    if (c->pass == REGION_PASS_LAG) {
+        usec_t lag = lag_max(p, POOL_REGIONS_DELETES);
+
+        c->pass = lag < 0                                         ? REGION_PASS_END
+                  : in->clock > version_after(c->lost_until, lag) ? REGION_PASS_DELETES
+                                                                  : REGION_PASS_LAG;
+    }
+    if (c->pass == REGION_PASS_END && l->jobs[REGION_JOB_LISTED] == 0) {
+        m->checked[link] = c->gap;
+        c->pass = REGION_PASS_NONE;
+    }
+    return (c->pass == REGION_PASS_WRITES || c->pass == REGION_PASS_DELETES) &&
+           pass_scan(c, in, l, ctx);
+}
+
+unsigned
+region_compare_percent(const struct region_compare *c, const struct node *n)
+{
+    const struct pools *p = settings_pools(n->settings);
+    bool has_both = lag_max(p, POOL_REGIONS_WRITES) >= 0 && lag_max(p, POOL_REGIONS_DELETES) >= 0;
+    unsigned percent = c->cursor != 0 ? store_scan_percent(n->store, c->cursor) : 0;
+
+    if (c->pass == REGION_PASS_DUE) {
+        return 0;
+    }
+    if (c->pass == REGION_PASS_NONE || c->pass == REGION_PASS_END) {
+        return 99; /* the other side may not have ended */
+    }
+    percent = has_both ? (c->pass > REGION_PASS_WRITES ? 50 : 0) + percent / 2 : percent;
+    return percent < 99 ? percent : 99;
+}

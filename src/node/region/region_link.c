@@ -1,0 +1,561 @@
+#include "node/region/region_link.h"
+#include "base/num.h"
+#include "encoding/sanitize.h"
+#include "proto/region_codec.h"
+#include "store/store_replication.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define JOBS_MAX      16384u     /* changes in transit, and as many checks */
+#define WINDOW_BYTES  (8u << 20) /* 80 MB/s at a round trip of 100 ms */
+#define COMMAND_BYTES 256u
+#define STATUS_EVERY  (200 * USEC_PER_MSEC)
+#define RETRY_AFTER   (200 * USEC_PER_MSEC)
+#define DIAL_AFTER    USEC_PER_SEC /* unless the connection has just worked */
+#define SILENCE_MAX   (5 * USEC_PER_SEC)
+#define AWAY_AFTER    (2 * USEC_PER_SEC)
+
+struct region_job {
+    struct region_job *next;
+    struct region_entry entry;
+    enum region_job_kind kind;
+    uint32_t charge; /* in asked_bytes */
+    char key[];
+};
+
+static const struct {
+    enum region_side side;
+    enum region_verb verb;
+    enum region_step restart; /* a value is not kept, so a job that fails fetches it again */
+} steps[REGION_STEPS] = {
+    [REGION_STEP_READ] = { REGION_HERE, REGION_VERB_READ, REGION_STEP_READ },
+    [REGION_STEP_STORE] = { REGION_THERE, REGION_VERB_STORE, REGION_STEP_READ },
+    [REGION_STEP_ERASE] = { REGION_THERE, REGION_VERB_ERASE, REGION_STEP_ERASE },
+    [REGION_STEP_DELETE] = { REGION_THERE, REGION_VERB_DELETE, REGION_STEP_DELETE },
+    [REGION_STEP_PREFIX] = { REGION_THERE, REGION_VERB_PREFIX, REGION_STEP_PREFIX },
+    [REGION_STEP_JUDGE] = { REGION_THERE, REGION_VERB_JUDGE, REGION_STEP_JUDGE },
+    [REGION_STEP_KEEP] = { REGION_HERE, REGION_VERB_STORE, REGION_STEP_JUDGE },
+    [REGION_STEP_DROP] = { REGION_HERE, REGION_VERB_ERASE, REGION_STEP_DROP },
+    [REGION_STEP_AGAIN] = { REGION_HERE, REGION_VERB_AGAIN, REGION_STEP_AGAIN },
+    [REGION_STEP_WALK] = { REGION_THERE, REGION_VERB_PREFIX, REGION_STEP_WALK },
+    [REGION_STEP_STATUS] = { REGION_THERE, REGION_VERB_STATUS, REGION_STEP_STATUS },
+};
+
+/* -- jobs -------------------------------------------------------------------------------------- */
+
+static void
+jobs_add(struct region_jobs *list, struct region_job *j)
+{
+    j->next = NULL;
+    *(list->first != NULL ? &list->last->next : &list->first) = j;
+    list->last = j;
+}
+
+static struct region_job *
+jobs_take(struct region_jobs *list)
+{
+    struct region_job *j = list->first;
+
+    list->first = j != NULL ? j->next : NULL;
+    return j;
+}
+
+static struct region_job *
+job_new(struct region_link *l, enum region_job_kind kind, const struct region_entry *e,
+        const char *key)
+{
+    struct region_job *j = malloc(sizeof *j + e->key_len);
+
+    if (j != NULL) {
+        *j = (struct region_job){ .entry = *e, .kind = kind };
+        memcpy(j->key, key, e->key_len);
+        l->jobs[kind]++;
+    }
+    return j;
+}
+
+static void
+job_end(struct region_link *l, struct region_job *j)
+{
+    l->jobs[j->kind]--;
+    free(j);
+}
+
+static void
+job_fail(struct region_link *l, struct region_job *j)
+{
+    if (j->kind == REGION_JOB_STATUS) {
+        job_end(l, j);
+        return;
+    }
+    j->entry.step = (uint8_t)steps[j->entry.step].restart;
+    l->retry_at = l->failed.first != NULL ? l->retry_at : l->context->now + RETRY_AFTER;
+    jobs_add(&l->failed, j);
+}
+
+static void
+job_continue(struct region_link *l, struct region_job *j, enum region_step step)
+{
+    j->entry.step = (uint8_t)step;
+    jobs_add(&l->ready, j);
+}
+
+/* The crash of a node also loses the deletes that it was to repeat, which are up to a lag older. */
+static uint64_t
+job_as_of(const struct region_link *l, const struct region_job *j, struct slice key)
+{
+    const struct pool *pool = regions_pool_of(settings_pools(l->context->node->settings), key);
+    uint64_t as_of = j->kind == REGION_JOB_CHECK ? j->entry.stamp : l->context->as_of;
+
+    return pool != NULL && pool->lag > 0 ? store_version_of_time(store_time_of(as_of) - pool->lag)
+                                         : as_of;
+}
+
+/* r: the record of a STORE or a KEEP, or else NULL. */
+static void
+job_ask(struct region_link *l, struct region_job *j, const struct record *r)
+{
+    const struct region_entry *e = &j->entry;
+    struct region_link_side *side = &l->side[steps[e->step].side];
+    struct record record = r != NULL ? *r : (struct record){ .touches = e->touches };
+    bool has_as_of = r != NULL || e->step == REGION_STEP_JUDGE;
+    size_t before = side->conn.out.len;
+
+    record.key = slice_of(j->key, e->key_len);
+    if (r == NULL && e->step != REGION_STEP_READ) {
+        record.version = e->version + (e->step == REGION_STEP_DROP);
+    }
+    /* Values may have grown since they were queued, and fill the buffer. */
+    if (side->conn.state != REGION_CONN_OPEN || side->conn.out.len > 2 * WINDOW_BYTES ||
+        !(e->step == REGION_STEP_WALK
+              ? region_codec_write_walk(&side->conn.out, record.key, e->version)
+              : region_codec_write_command(&side->conn.out, steps[e->step].verb, &record,
+                                           has_as_of ? job_as_of(l, j, record.key) : 0))) {
+        job_fail(l, j);
+        return;
+    }
+    j->charge = COMMAND_BYTES + (r != NULL || e->step == REGION_STEP_READ ? e->bytes : 0);
+    l->asked_bytes += j->charge;
+    l->listed_bytes += j->kind == REGION_JOB_LISTED ? side->conn.out.len - before : 0;
+    jobs_add(&side->asked, j);
+}
+
+/* -- the status -------------------------------------------------------------------------------- */
+
+static PRINTF(3, 4) void trouble_note(struct region_link *l, enum region_state what,
+                                      const char *format, ...)
+{
+    char text[REGIONS_REASON_MAX];
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    (void)sanitize_ascii(slice_of(text, strlen(text)), l->reason, sizeof l->reason);
+    l->trouble = what;
+    l->is_accepted &= what != REGION_REFUSED;
+}
+
+/* Returns how far a clock that was read since the question is off; 0 if it is within the limit. */
+static usec_t
+clock_offset(const struct region_link *l, uint64_t clock)
+{
+    usec_t limit = l->context->node->settings->cluster.max_clock_ahead;
+    usec_t ahead = store_time_of(clock) - store_time_of(l->context->clock);
+    usec_t behind = store_time_of(l->asked_clock) - store_time_of(clock);
+
+    return limit == 0 ? 0 : ahead > limit ? ahead : behind > limit ? -behind : 0;
+}
+
+static void
+status_accept(struct region_link *l, const struct region_status *s)
+{
+    usec_t now = l->context->now;
+    uint64_t ahead = s->clock > l->asked_clock ? s->clock - l->asked_clock : 0;
+
+    l->status = *s;
+    l->was_away = l->trouble != REGION_UNKNOWN && now - l->status_at > AWAY_AFTER;
+    l->is_accepted = l->has_news = true;
+    l->trouble = REGION_UNKNOWN;
+    l->status_at = now;
+    l->received_until = s->sent > ahead ? s->sent - ahead : l->received_until;
+    l->round_trip = now - l->asked_at;
+    if (l->round_trip_min == 0 || l->round_trip < l->round_trip_min) {
+        l->round_trip_min = l->round_trip;
+    }
+}
+
+static void
+status_take(struct region_link *l, const struct region_status *s)
+{
+    usec_t off = clock_offset(l, num_max_u64(s->clock, num_max_u64(s->gap, s->lost_until)));
+
+    if (s->name[0] == '\0') {
+        trouble_note(l, REGION_REFUSED, "a node there lacks the setting regions");
+    } else if (strcmp(s->name, l->context->name) == 0) {
+        trouble_note(l, REGION_REFUSED, "two regions have the name %s, or this is its own address",
+                     s->name);
+    } else if (strcmp(s->name, l->region.name) != 0) {
+        trouble_note(l, REGION_REFUSED, "the address leads to region %s", s->name);
+    } else if (!s->knows_sender) {
+        trouble_note(l, REGION_REFUSED, "its setting regions lacks %s", l->context->name);
+    } else if (off != 0) {
+        trouble_note(l, REGION_REFUSED, "its clock is %lld s %s; check NTP",
+                     (long long)((off > 0 ? off : -off) / USEC_PER_SEC),
+                     off > 0 ? "ahead" : "behind");
+    } else {
+        status_accept(l, s);
+    }
+}
+
+static void
+status_reply(struct region_link *l, enum region_reply_kind kind, const struct region_reply *r)
+{
+    l->ask_at = l->context->now + STATUS_EVERY;
+    if (kind == REGION_REPLY_STATUS) {
+        status_take(l, &r->status);
+    } else if (slice_is(r->line, "ERROR")) {
+        trouble_note(l, REGION_REFUSED, "the server is no Magpie of release 0.5.0 or later");
+    } else {
+        bool passes = slice_starts(r->line, SLICE("SERVER_ERROR"));
+
+        trouble_note(l, passes ? REGION_UNREACHABLE : REGION_REFUSED, "%.*s", (int)r->line.len,
+                     r->line.ptr);
+        l->ask_at += passes ? 0 : DIAL_AFTER; /* the server logs refusals */
+    }
+}
+
+static void
+status_ask(struct region_link *l)
+{
+    struct region_entry e = { .step = REGION_STEP_STATUS,
+                              .key_len = (uint8_t)strlen(l->context->name) };
+    struct region_job *j = job_new(l, REGION_JOB_STATUS, &e, l->context->name);
+
+    if (j != NULL) {
+        l->asked_at = l->context->now;
+        l->asked_clock = l->context->clock;
+        job_ask(l, j, NULL);
+    }
+}
+
+/* -- replies ----------------------------------------------------------------------------------- */
+
+static bool
+error_refuses_value(struct slice line)
+{
+    return slice_is(line, reply_text(RPL_TOO_LARGE)) || slice_is(line, reply_text(RPL_NO_MEMORY)) ||
+           slice_is(line, reply_text(RPL_NO_MEMORY_READ));
+}
+
+static void
+job_take_error(struct region_link *l, struct region_job *j, struct slice line)
+{
+    enum region_step step = j->entry.step;
+
+    if (step == REGION_STEP_WALK) {
+        l->has_lost = true; /* a comparison deletes the keys one by one */
+        job_end(l, j);
+    } else if (steps[step].verb == REGION_VERB_STORE && error_refuses_value(line)) {
+        job_continue(l, j, step == REGION_STEP_STORE ? REGION_STEP_ERASE : REGION_STEP_DROP);
+    } else {
+        job_fail(l, j);
+    }
+}
+
+/* r->value.ptr is NULL if the value is too large for this node. */
+static void
+job_take_record(struct region_link *l, struct region_job *j, const struct record *r)
+{
+    j->entry.bytes = (uint32_t)r->value.len;
+    if (j->entry.step == REGION_STEP_READ) {
+        j->entry.version = num_max_u64(j->entry.version, r->version + (r->touches != 0));
+        j->entry.step = REGION_STEP_STORE;
+    } else if (r->value.ptr != NULL) {
+        j->entry.step = REGION_STEP_KEEP;
+    } else {
+        job_continue(l, j, REGION_STEP_DROP);
+        return;
+    }
+    job_ask(l, j, r);
+}
+
+static void
+job_take_reply(struct region_link *l, struct region_job *j, enum region_reply_kind kind,
+               const struct region_reply *r)
+{
+    bool reads = j->entry.step == REGION_STEP_READ, judges = j->entry.step == REGION_STEP_JUDGE;
+
+    if (j->kind == REGION_JOB_STATUS) {
+        status_reply(l, kind, r);
+        job_end(l, j);
+    } else if (kind == REGION_REPLY_RECORD && (reads || judges)) {
+        job_take_record(l, j, &r->record);
+    } else if (kind == REGION_REPLY_ABSENT && reads && j->kind == REGION_JOB_CHANGE) {
+        job_continue(l, j, REGION_STEP_ERASE); /* it is evicted, but has replaced a value */
+    } else if (kind == REGION_REPLY_ABSENT && judges && j->kind == REGION_JOB_LISTED) {
+        job_continue(l, j, REGION_STEP_READ);
+    } else if (kind == REGION_REPLY_OUTDATED && judges) {
+        job_continue(l, j, REGION_STEP_DROP);
+    } else if (kind == REGION_REPLY_ABSENT ? reads || judges
+                                           : kind == REGION_REPLY_DONE && !reads) {
+        job_end(l, j);
+    } else {
+        job_take_error(l, j, r->line);
+    }
+}
+
+/* Reads a reply with its value, or leaves *in as it is. */
+static enum region_reply_kind
+reply_read(struct region_link *l, struct region_link_side *side, struct slice *in,
+           struct region_reply *ret)
+{
+    struct slice rest = *in;
+    enum region_reply_kind kind = region_codec_read_reply(&rest, ret);
+    size_t len = kind == REGION_REPLY_RECORD ? ret->record.value.len : 0;
+
+    if (kind == REGION_REPLY_RECORD && side == &l->side[REGION_THERE] &&
+        len > SETTINGS_LIVE(l->context->node->settings->store.item_size_max)) {
+        side->skip = len + 2;
+    } else if (kind == REGION_REPLY_RECORD) {
+        if (rest.len < len + 2) {
+            return REGION_REPLY_MORE;
+        }
+        ret->record.value.ptr = rest.ptr;
+        kind = memcmp(rest.ptr + len, "\r\n", 2) == 0 ? kind : REGION_REPLY_MALFORMED;
+        rest = slice_from(rest, len + 2);
+    }
+    *in = rest;
+    return kind;
+}
+
+/* Returns false if the server does not speak the protocol. */
+static bool
+side_receive(struct region_link *l, struct region_link_side *side)
+{
+    struct slice in = slice_of(side->conn.in.ptr, side->conn.in.len);
+    struct region_reply reply;
+
+    while (in.len > 0) {
+        size_t skipped = side->skip < in.len ? (size_t)side->skip : in.len;
+
+        side->skip -= skipped;
+        in = slice_from(in, skipped);
+        enum region_reply_kind kind = reply_read(l, side, &in, &reply);
+
+        if (kind == REGION_REPLY_MORE) {
+            break;
+        }
+        if (kind == REGION_REPLY_MALFORMED || side->asked.first == NULL) {
+            return false;
+        }
+        struct region_job *j = jobs_take(&side->asked);
+
+        l->asked_bytes -= j->charge;
+        job_take_reply(l, j, kind, &reply);
+    }
+    if (in.len < side->conn.in.len) {
+        buf_shift(&side->conn.in, side->conn.in.len - in.len);
+    }
+    return true;
+}
+
+/* -- connections ------------------------------------------------------------------------------- */
+
+static void
+side_close(struct region_link *l, struct region_link_side *side)
+{
+    usec_t now = l->context->now;
+
+    for (struct region_job *j; (j = jobs_take(&side->asked)) != NULL;) {
+        l->asked_bytes -= j->charge;
+        job_fail(l, j);
+    }
+    buf_free(&side->conn.in);
+    buf_free(&side->conn.out);
+    *side = (struct region_link_side){ .conn.state = REGION_CONN_CLOSED };
+    side->dial_at = now + (now - l->status_at < AWAY_AFTER ? RETRY_AFTER : DIAL_AFTER);
+    if (side == &l->side[REGION_THERE]) {
+        l->is_accepted = false; /* the address may lead elsewhere next time */
+        l->round_trip_min = 0;
+    }
+}
+
+static void
+side_fail(struct region_link *l, struct region_link_side *side, bool is_refusal, const char *why)
+{
+    if (side == &l->side[REGION_THERE] && !region_link_is_own(l)) {
+        trouble_note(l, is_refusal ? REGION_REFUSED : REGION_UNREACHABLE, "%s", why);
+    }
+    side_close(l, side);
+}
+
+static void
+side_step(struct region_link *l, struct region_link_side *side)
+{
+    struct region_conn *c = &side->conn;
+    bool is_remote = side == &l->side[REGION_THERE] && !region_link_is_own(l);
+    size_t arrived = c->in.len - side->unread;
+    usec_t now = l->context->now;
+
+    /* A question about the status fits into the kernel's buffer, and is no progress. */
+    if (side->asked.first == NULL || arrived > 0 || (c->out_sent > 0 && c->out_sent < c->out.len)) {
+        side->moved_at = now;
+    }
+    l->sent_bytes += is_remote ? c->out_sent : 0;
+    l->received_bytes += is_remote ? arrived : 0;
+    if (c->out_sent > 0) {
+        buf_shift(&c->out, c->out_sent);
+        c->out_sent = 0;
+    }
+    if (!side_receive(l, side)) {
+        side_fail(l, side, true,
+                  "the server does not answer as Magpie does; check TLS and the port");
+    } else if (c->state == REGION_CONN_FAILED) {
+        side_fail(l, side, c->is_refusal, c->reason);
+    } else if (is_remote && now - side->moved_at > SILENCE_MAX) {
+        side_fail(l, side, false, "no answer for 5 s");
+    } else if (c->state == REGION_CONN_CLOSED && now >= side->dial_at) {
+        c->state = REGION_CONN_WANTED;
+        c->number = ++l->context->conn_numbers;
+        c->address = is_remote ? l->region.address : "";
+    }
+    side->unread = c->in.len;
+}
+
+void
+region_link_receive(struct region_link *l)
+{
+    side_step(l, &l->side[REGION_THERE]);
+    side_step(l, &l->side[REGION_HERE]);
+    if (l->is_full && region_link_queued(l) == 0) {
+        /* Not earlier, or a dead region would make the others compare all the time. */
+        l->is_full = false;
+        l->has_lost = true;
+        region_queue_fini(&l->changes);
+        region_queue_fini(&l->checks);
+    }
+}
+
+bool
+region_link_is_up(const struct region_link *l)
+{
+    return (l->is_accepted || region_link_is_own(l)) &&
+           l->side[REGION_HERE].conn.state == REGION_CONN_OPEN &&
+           l->side[REGION_THERE].conn.state == REGION_CONN_OPEN;
+}
+
+/* Returns NULL if the queue is empty, or has to wait. */
+static struct region_job *
+queue_take(struct region_link *l, struct region_queue *q, enum region_job_kind kind)
+{
+    struct region_entry e;
+    const char *key = l->jobs[kind] < JOBS_MAX ? region_queue_first(q, &e) : NULL;
+    struct region_job *j = key != NULL ? job_new(l, kind, &e, key) : NULL;
+
+    if (j != NULL) {
+        region_queue_pop(q);
+    }
+    return j;
+}
+
+void
+region_link_send(struct region_link *l)
+{
+    struct region_job *j;
+
+    if (!region_link_is_own(l) && l->side[REGION_THERE].conn.state == REGION_CONN_OPEN &&
+        l->jobs[REGION_JOB_STATUS] == 0 && l->context->now >= l->ask_at) {
+        status_ask(l);
+    }
+    while (l->context->now >= l->retry_at && (j = jobs_take(&l->failed)) != NULL) {
+        jobs_add(&l->ready, j);
+    }
+    while (region_link_is_up(l) && l->asked_bytes < WINDOW_BYTES) {
+        j = queue_take(l, &l->changes, REGION_JOB_CHANGE);
+        j = j != NULL ? j : jobs_take(&l->ready);
+        j = j != NULL ? j : queue_take(l, &l->checks, REGION_JOB_CHECK);
+        if (j == NULL) {
+            return;
+        }
+        job_ask(l, j, NULL);
+    }
+}
+
+/* -- queues ------------------------------------------------------------------------------------ */
+
+void
+region_link_queue(struct region_link *l, const struct region_entry *e, const char *key,
+                  size_t limit)
+{
+    l->is_full = l->is_full ||
+                 region_queue_bytes(&l->changes) + region_queue_bytes(&l->checks) > limit ||
+                 !region_queue_put(e->step == REGION_STEP_JUDGE ? &l->checks : &l->changes, e, key);
+}
+
+bool
+region_link_list(struct region_link *l, const struct region_entry *e, const char *key)
+{
+    struct region_job *j = job_new(l, REGION_JOB_LISTED, e, key);
+
+    if (j != NULL) {
+        jobs_add(&l->ready, j);
+    }
+    return j != NULL;
+}
+
+uint64_t
+region_link_queued(const struct region_link *l)
+{
+    return l->changes.count + l->checks.count + l->jobs[REGION_JOB_CHANGE] +
+           l->jobs[REGION_JOB_CHECK];
+}
+
+uint64_t
+region_link_oldest(const struct region_link *l)
+{
+    const struct region_jobs *lists[] = { &l->ready, &l->failed, &l->side[REGION_HERE].asked,
+                                          &l->side[REGION_THERE].asked };
+    struct region_entry change = { .stamp = UINT64_MAX }, check = change;
+
+    (void)region_queue_first(&l->changes, &change);
+    (void)region_queue_first(&l->checks, &check);
+    uint64_t oldest = num_min_u64(change.stamp, check.stamp);
+
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        for (const struct region_job *j = lists[i]->first; j != NULL; j = j->next) {
+            oldest = j->kind <= REGION_JOB_CHECK ? num_min_u64(oldest, j->entry.stamp) : oldest;
+        }
+    }
+    return oldest;
+}
+
+void
+region_link_init(struct region_link *l, const struct region_list_entry *region,
+                 struct region_link_context *context)
+{
+    *l = (struct region_link){ .region = *region, .context = context };
+}
+
+void
+region_link_redirect(struct region_link *l, const char *address)
+{
+    if (strcmp(address, l->region.address) != 0) {
+        snprintf(l->region.address, sizeof l->region.address, "%s", address);
+        side_close(l, &l->side[REGION_THERE]);
+    }
+}
+
+void
+region_link_fini(struct region_link *l)
+{
+    side_close(l, &l->side[REGION_HERE]);
+    side_close(l, &l->side[REGION_THERE]);
+    for (struct region_job *j; (j = jobs_take(&l->ready)) || (j = jobs_take(&l->failed));) {
+        free(j);
+    }
+    region_queue_fini(&l->changes);
+    region_queue_fini(&l->checks);
+}

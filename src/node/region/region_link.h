@@ -1,0 +1,102 @@
+/*
+ * region_link.h - carries the changes and the questions of this node to one region.
+ *
+ * A link has a connection to the region, and one to its own node, which forwards to the primaries.
+ * Each key in transit is a job, which takes the steps of region_queue.h on these two. All steps may
+ * be repeated and reordered, so a job that fails just begins again. The link of the own region has
+ * both connections to its node.
+ *
+ * Private to node/region/. Tested in t/sim/regions.c and t/fuzz/regions.c.
+ */
+#pragma once
+#include "node/region/region_conn.h"
+#include "settings/region_list.h"
+
+enum region_side { REGION_HERE, REGION_THERE, REGION_SIDES };
+
+enum region_job_kind {
+    REGION_JOB_CHANGE,
+    REGION_JOB_CHECK,  /* of a record that has just arrived; it is not sent on */
+    REGION_JOB_LISTED, /* by a comparison */
+    REGION_JOB_STATUS,
+    REGION_JOB_KINDS,
+};
+
+struct region_jobs {
+    struct region_job *first, *last;
+};
+
+/* What the links of a node share. The agent sets it before each step. */
+struct region_link_context {
+    const struct node *node;
+    const char *name; /* of the own region */
+    usec_t now;
+    uint64_t clock; /* now, as a version */
+    uint64_t as_of;
+    uint64_t conn_numbers;
+};
+
+struct region_link_side {
+    struct region_conn conn;
+    struct region_jobs asked;
+    size_t unread;   /* bytes of input that the last step has left */
+    uint64_t skip;   /* bytes of input to discard */
+    usec_t moved_at; /* when bytes last moved, or none were due */
+    usec_t dial_at;
+};
+
+struct region_link {
+    struct region_list_entry region;
+    struct region_link_context *context;
+    struct region_link_side side[REGION_SIDES];
+    struct region_queue changes, checks;
+    struct region_jobs ready, failed;
+    unsigned jobs[REGION_JOB_KINDS];
+    size_t asked_bytes; /* about those of the commands that await replies */
+    usec_t retry_at;
+    bool is_full;  /* it drops changes until it has sent all earlier ones */
+    bool has_lost; /* the agent is to declare a gap, and clears it */
+    uint64_t sent_bytes, received_bytes;
+    uint64_t listed_bytes; /* of the commands for comparisons, on either side */
+
+    struct region_status status; /* the last that was accepted */
+    bool is_accepted;            /* commands may go there */
+    bool has_news;               /* a status has come; the agent clears it */
+    bool was_away;               /* before that status */
+    usec_t status_at, ask_at, asked_at;
+    uint64_t asked_clock;
+    uint64_t received_until; /* status.sent, but not ahead by this node's clock; 0: unknown */
+    usec_t round_trip, round_trip_min;
+    enum region_state trouble; /* why there is no later status */
+    char reason[REGIONS_REASON_MAX];
+};
+
+/* Stores the context; it must outlive the link. */
+void region_link_init(struct region_link *l, const struct region_list_entry *region,
+                      struct region_link_context *context);
+void region_link_fini(struct region_link *l);
+
+/* Connects again if the address is another one. */
+void region_link_redirect(struct region_link *l, const char *address);
+/* Queues a change or a check, unless the queues would exceed so many bytes. */
+void region_link_queue(struct region_link *l, const struct region_entry *e, const char *key,
+                       size_t limit);
+/* Asks the region about a record of this node. Returns false if out of memory. */
+MUST_CHECK bool region_link_list(struct region_link *l, const struct region_entry *e,
+                                 const char *key);
+/* Opens and closes connections, and takes the replies. */
+void region_link_receive(struct region_link *l);
+void region_link_send(struct region_link *l);
+
+/* True if it can send now. */
+bool region_link_is_up(const struct region_link *l);
+/* Returns the changes and checks that are not acknowledged. */
+uint64_t region_link_queued(const struct region_link *l);
+/* Returns the lowest stamp of those, or UINT64_MAX. */
+uint64_t region_link_oldest(const struct region_link *l);
+
+static inline bool
+region_link_is_own(const struct region_link *l)
+{
+    return l->region.address[0] == '\0';
+}

@@ -1,0 +1,326 @@
+#include "node/region/region_marks.h"
+#include "base/hash.h"
+#include "base/num.h"
+#include "cluster/isolation.h"
+#include "node/stats/sync_verdict.h"
+#include "store/store_replication.h"
+
+#include <stdio.h>
+
+/* 0 stands for an unknown version. */
+static uint64_t
+lowest_known(uint64_t a, uint64_t b)
+{
+    return a == 0 || (b != 0 && b < a) ? b : a;
+}
+
+void
+region_marks_owe(struct region_marks *m, enum region_debt debt)
+{
+    m->debt = debt > m->debt ? debt : m->debt;
+}
+
+/* -- the members ------------------------------------------------------------------------------- */
+
+/* True for a run that may have served keys. Some members are known only from the ring. */
+static bool
+node_counts(const struct view_node *n)
+{
+    return n->info.nonce != 0 && (n->info.weight > 0 || n->serving);
+}
+
+static bool
+member_has_closed(const struct region_marks *m, const struct regions_member *member)
+{
+    return member->report.is_closed && member->report.digest == m->own.digest;
+}
+
+static void
+member_follow_locked(struct region_marks *m, struct buf *table, const struct view_node *n)
+{
+    struct regions_member *at = (struct regions_member *)(void *)table->ptr;
+    struct regions_member now = { n->info.id, n->info.nonce, n->state >= MEMBER_DEAD, true, { 0 } };
+    size_t left = table->len / sizeof *at;
+
+    for (; left > 0 && at->id != now.id; left--) {
+        at++;
+    }
+    if (left == 0) {
+        /* Other members have seen the end of one that is out already. */
+        now.report.is_closed = now.is_out;
+        now.report.digest = now.is_out ? m->own.digest : 0;
+        m->lacking = buf_add(table, &now, sizeof now) ? m->lacking : now.id;
+        return;
+    }
+    if ((at->run != now.run || at->is_out != now.is_out) && !member_has_closed(m, at)) {
+        /* The same run has been behind a partition, and may have had other gaps there. */
+        region_marks_owe(m,
+                         at->is_out && at->run != now.run ? REGION_OWES_RETURN : REGION_OWES_LOSS);
+    }
+    if (at->run == now.run && (now.is_out || !at->is_out)) {
+        now.report = at->report;
+    }
+    *at = now;
+}
+
+static void
+report_add(struct region_report *sum, const struct region_report *r, unsigned count)
+{
+    sum->gap = num_max_u64(sum->gap, r->gap);
+    sum->lost_until = num_max_u64(sum->lost_until, r->lost_until);
+    sum->mark = lowest_known(sum->mark, r->mark);
+    sum->since = lowest_known(sum->since, r->since);
+    sum->is_quiet &= r->is_quiet && r->layout == sum->layout;
+    for (unsigned i = 0; r->digest == sum->digest && i < count; i++) {
+        sum->sent[i] = num_min_u64(sum->sent[i], r->sent[i]);
+        sum->checked[i] = num_min_u64(sum->checked[i], r->checked[i]);
+    }
+}
+
+/* Follows the view, and returns the sum of the other members' reports. */
+static struct region_report
+members_sum(struct region_marks *m, const struct region_marks_input *in)
+{
+    struct region_report sum = { .digest = m->own.digest,
+                                 .layout = m->own.layout,
+                                 .is_quiet = true };
+    struct regions *shared = in->node->regions;
+    const struct view *v = in->view;
+    size_t kept = 0;
+
+    memset(sum.sent, 0xff, sizeof sum.sent);
+    memset(sum.checked, 0xff, sizeof sum.checked);
+    m->live = 0;
+    m->lacking = 0;
+    spin_lock(&shared->lock);
+    for (uint16_t i = 0; i < v->count; i++) {
+        if (i != v->self && node_counts(&v->node[i])) {
+            member_follow_locked(m, &shared->members, &v->node[i]);
+        }
+    }
+    struct regions_member *table = (struct regions_member *)(void *)shared->members.ptr;
+
+    for (size_t i = 0; i < shared->members.len / sizeof *table; i++) {
+        struct regions_member *member = &table[i];
+
+        if (member->is_known && !member->is_out) {
+            m->live++;
+            m->lacking = member->report.digest != sum.digest ? member->id : m->lacking;
+            report_add(&sum, &member->report, in->count);
+        } else if (!member->is_out && !member_has_closed(m, member)) {
+            region_marks_owe(m, REGION_OWES_LOSS);
+        }
+        if (member->is_known) {
+            member->is_known = false;
+            table[kept++] = *member;
+        }
+    }
+    shared->members.len = kept * sizeof *table;
+    spin_unlock(&shared->lock);
+    return sum;
+}
+
+static uint64_t
+layout_of(const struct view *v)
+{
+    uint64_t parts[2] = { v->ring_digest, 0 };
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        parts[1] += node_counts(n) && n->state < MEMBER_DEAD ? n->info.nonce : 0;
+    }
+    return hash_bytes(parts, sizeof parts) | 1;
+}
+
+static bool
+node_is_quiet(const struct region_marks_input *in)
+{
+    const struct view *v = in->view;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        if (n->serving && n->state != MEMBER_ALIVE) {
+            return false;
+        }
+    }
+    return (view_is_serving(v) || v->node[v->self].is_demoted) && !v->waits && !view_has_past(v) &&
+           !isolation_holds(v) && atomic_load(&in->node->gap) == 0 &&
+           store_unverified(in->node->store) == 0 &&
+           !sync_verdict_of(in->node, v, in->now, NULL).copies;
+}
+
+/* -- gaps -------------------------------------------------------------------------------------- */
+
+/* Without a running member that knows of a gap, no process has seen how the last runs ended. A node
+ * whose files are older than the last gap may have changes in them that the gap has lost. */
+static void
+marks_begin(struct region_marks *m, const struct region_marks_input *in,
+            const struct region_report *others)
+{
+    uint64_t restored = m->own.mark != 0 ? atomic_load(&in->node->restored_until) : 0;
+
+    if (others->gap == 0 || (m->own.mark != 0 && m->own.mark < others->gap)) {
+        region_marks_owe(m, others->gap == 0 ? REGION_OWES_LOSS : REGION_OWES_RETURN);
+    }
+    m->own.lost_until = restored != 0 ? num_min_u64(restored, in->clock) : in->clock;
+    m->own.mark = lowest_known(m->own.mark, others->mark);
+    for (unsigned i = 0; i < in->count; i++) {
+        m->checked[i] = m->own.mark;
+    }
+    m->has_begun = true;
+}
+
+static void
+link_take_news(struct region_marks *m, const struct region_marks_input *in, unsigned i)
+{
+    struct region_link *l = &in->link[i];
+
+    region_marks_owe(m, l->has_lost ? REGION_OWES_LOSS : REGION_OWES_NOTHING);
+    l->has_lost = false;
+    if (!l->has_news) {
+        return;
+    }
+    l->has_news = false;
+    m->own.gap = num_max_u64(m->own.gap, l->status.gap);
+    m->own.lost_until = num_max_u64(m->own.lost_until, l->status.lost_until);
+    if (l->was_away && m->own.gap > m->checked[i]) {
+        /* The database's replicas may have been cut off too, so the lag counts from now. */
+        m->own.lost_until = num_max_u64(m->own.lost_until, in->clock);
+    }
+    m->own.mark = m->own.mark != 0 ? m->own.mark : l->status.mark;
+    if (m->own.mark == 0) { /* the first two regions meet */
+        m->own.mark = in->clock;
+        region_marks_owe(m, REGION_OWES_LOSS);
+    }
+}
+
+static void
+gap_declare(struct region_marks *m, const struct region_marks_input *in)
+{
+    m->own.gap = num_max_u64(m->own.gap, in->clock) + 1;
+    if (m->debt == REGION_OWES_LOSS) {
+        m->own.lost_until = num_max_u64(m->own.lost_until, in->clock);
+    }
+    m->debt = REGION_OWES_NOTHING;
+}
+
+/* Sets sent and checked in the own report, and in the sum of all. */
+static void
+progress_sum(struct region_marks *m, const struct region_marks_input *in, struct region_report sum)
+{
+    for (unsigned i = 0; i < in->count; i++) {
+        bool holds = m->debt != REGION_OWES_NOTHING || in->link[i].is_full;
+
+        m->own.sent[i] = num_min_u64(in->clock - 1, region_link_oldest(&in->link[i]));
+        m->own.sent[i] = holds ? num_min_u64(m->own.sent[i], m->all.sent[i]) : m->own.sent[i];
+        if (m->is_moved) {
+            m->checked[i] = num_min_u64(m->checked[i], lowest_known(m->own.mark, sum.mark));
+        }
+        m->own.checked[i] = m->has_begun ? m->checked[i] : UINT64_MAX;
+    }
+    report_add(&sum, &m->own, in->count);
+    if (m->lacking != 0 || !m->has_begun) {
+        memcpy(sum.sent, m->all.sent, sizeof sum.sent);
+        memcpy(sum.checked, m->all.checked, sizeof sum.checked);
+    }
+    m->all = sum;
+}
+
+/* -- the mark ---------------------------------------------------------------------------------- */
+
+bool
+region_marks_agree(const struct region_marks_input *in, unsigned link)
+{
+    const struct region_status *s = &in->link[link].status;
+
+    return link == 0 || (s->names == in->names && s->pools == in->pools);
+}
+
+bool
+region_marks_are_level(const struct region_marks *m, const struct region_marks_input *in,
+                       unsigned link)
+{
+    uint64_t checked = num_min_u64(m->checked[0], m->checked[link]);
+
+    return m->own.gap != 0 && m->debt == REGION_OWES_NOTHING && region_marks_agree(in, link) &&
+           m->own.gap <= num_min_u64(checked, in->link[link].status.checked);
+}
+
+static void
+mark_move(struct region_marks *m, const struct region_marks_input *in)
+{
+    uint64_t synced = UINT64_MAX, lowest = m->all.mark, hold = UINT64_MAX;
+    bool advances = m->lacking == 0 && !m->is_moved;
+
+    for (unsigned i = 1; i < in->count; i++) {
+        const struct region_link *l = &in->link[i];
+        uint64_t until =
+            num_min_u64(l->received_until, num_min_u64(m->own.sent[0], m->own.sent[i]));
+
+        if (until != 0 && m->lacking == 0 && region_marks_are_level(m, in, i)) {
+            m->synced_until[i] = until;
+        } else {
+            advances = false;
+        }
+        synced = num_min_u64(synced, m->synced_until[i]);
+        lowest = lowest_known(lowest, l->status.mark);
+        hold = num_min_u64(hold, l->status.hold);
+    }
+    m->own.mark = advances ? synced : lowest;
+    store_set_region_marks(in->node->store,
+                           (struct store_region_marks){ m->own.mark, m->own.since });
+    store_hold_removals(in->node->store, num_min_u64(hold, m->own.mark));
+}
+
+bool
+region_marks_step(struct region_marks *m, const struct region_marks_input *in)
+{
+    uint64_t layout = layout_of(in->view), skew;
+    bool has_moved = layout != m->own.layout;
+
+    m->is_moved |= has_moved;
+    m->own.run = in->view->node[in->view->self].info.nonce;
+    m->own.digest = hash_bytes((uint64_t[]){ in->names, in->pools }, 2 * sizeof(uint64_t)) | 1;
+    m->own.layout = layout;
+    m->own.is_quiet = node_is_quiet(in);
+    struct region_report others = members_sum(m, in);
+
+    if (!m->has_begun && (others.gap != 0 || (m->lacking == 0 && m->own.is_quiet))) {
+        marks_begin(m, in, &others);
+    }
+    m->own.since = lowest_known(lowest_known(m->own.since, others.since), in->clock);
+    if (m->has_begun) {
+        m->own.gap = num_max_u64(m->own.gap, others.gap);
+        m->own.lost_until = num_max_u64(m->own.lost_until, others.lost_until);
+    }
+    for (unsigned i = 0; i < in->count; i++) {
+        link_take_news(m, in, i);
+    }
+    bool is_quiet = m->has_begun && m->lacking == 0 && others.is_quiet && m->own.is_quiet;
+
+    if (is_quiet && m->debt != REGION_OWES_NOTHING) {
+        gap_declare(m, in);
+    }
+    progress_sum(m, in, others);
+    m->is_moved &= !is_quiet;
+    if (m->has_begun) {
+        mark_move(m, in);
+    }
+    skew = store_version_of_time(store_time_of(0) + in->node->settings->cluster.max_clock_ahead);
+    atomic_store(&in->node->regions->check_until, in->count > 2 ? m->own.gap + skew : 0);
+    return has_moved;
+}
+
+struct region_status
+region_marks_status(const struct region_marks *m, const struct region_marks_input *in)
+{
+    struct region_status s = { .names = in->names,
+                               .pools = in->pools,
+                               .gap = m->own.gap,
+                               .lost_until = m->own.lost_until,
+                               .mark = m->all.mark };
+
+    /* A member that is away will compare with the mark that it had. */
+    s.hold = num_min_u64(m->all.mark != 0 ? m->all.mark : m->own.since,
+                         store_none_away_until(in->node->store));
+    snprintf(s.name, sizeof s.name, "%s", in->link[0].region.name);
+    return s;
+}

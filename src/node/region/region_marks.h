@@ -1,0 +1,74 @@
+/*
+ * region_marks.h - decides when regions are in sync, and when they have to compare.
+ *
+ * Members exchange reports in their pongs, and regions ask each other for a status
+ * (types/region.h). Three invariants hold:
+ *
+ * 1. `sent` never passes a change that a region lacks, unless a gap covers it. So a node that owes
+ *    a gap holds `sent` until it has declared it. It owes one for a full queue, for other regions
+ * or pools, and for a member that ends or returns without having closed. It waits until the cluster
+ *    is quiet, because only then the primaries know all that is left of the lost changes.
+ * 2. After a gap in any region, each node compares all its records with every region
+ *    (region_compare.h): a third one may be the only one that has seen a lost change. A record that
+ *    arrives from before a gap is checked likewise, because its sender may not have compared yet.
+ *    After a change of the members, a node trusts only what all members had finished.
+ * 3. A node's mark advances only while it is in sync with all regions. Until then it falls to the
+ *    lowest mark anywhere, and all regions remember their removals since then. Only those cast
+ *    doubt on a record.
+ *
+ * Private to node/region/. Tested in t/sim/regions.c.
+ */
+#pragma once
+#include "node/region/region_link.h"
+
+struct view;
+
+enum region_debt {
+    REGION_OWES_NOTHING,
+    REGION_OWES_RETURN, /* a member may have brought changes back that were lost earlier */
+    REGION_OWES_LOSS,
+};
+
+/* Zeroed, with the saved mark: the node has just started. */
+struct region_marks {
+    struct region_report own;
+    struct region_report all; /* the lowest of the members; sent and checked only if is_complete */
+    uint64_t checked[REGIONS_MAX];      /* as in a report */
+    uint64_t synced_until[REGIONS_MAX]; /* as in a row */
+    enum region_debt debt;
+    unsigned live;   /* other members */
+    node_id lacking; /* one that reports other regions or pools, or none; 0: is_complete */
+    bool has_begun;  /* it has taken over the state of the running members, or knows of none */
+    bool is_moved;   /* the members have changed, and have not been quiet since */
+};
+
+/* What a step needs. */
+struct region_marks_input {
+    struct node *node;
+    const struct view *view;
+    struct region_link *link; /* the own region first */
+    unsigned count;
+    uint64_t names, pools; /* digests */
+    uint64_t clock;        /* all earlier changes are in the queues of the links */
+    usec_t now;
+};
+
+void region_marks_owe(struct region_marks *m, enum region_debt debt);
+/* Takes the news of members and regions. Returns true if the members have changed. */
+bool region_marks_step(struct region_marks *m, const struct region_marks_input *in);
+/* True if the link's region has the same regions and pools as this node. */
+bool region_marks_agree(const struct region_marks_input *in, unsigned link);
+/* True if neither side of the link has to compare. */
+bool region_marks_are_level(const struct region_marks *m, const struct region_marks_input *in,
+                            unsigned link);
+/* Returns what this region tells the others. */
+struct region_status region_marks_status(const struct region_marks *m,
+                                         const struct region_marks_input *in);
+
+/* True if a comparison that begins now will count. */
+static inline bool
+region_marks_may_compare(const struct region_marks *m)
+{
+    return m->own.mark != 0 && m->lacking == 0 && m->all.is_quiet && !m->is_moved &&
+           m->debt == REGION_OWES_NOTHING;
+}

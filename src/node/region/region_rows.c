@@ -1,0 +1,73 @@
+#include "node/region/region_rows.h"
+#include "cluster/view.h"
+#include "store/store_replication.h"
+
+#include <stdio.h>
+
+#define BLIP   (2 * USEC_PER_SEC) /* a failover or a restart of a gateway takes as long */
+#define BEHIND (5 * USEC_PER_SEC)
+
+static enum region_state
+row_say(struct regions_row *row, enum region_state state, const char *reason)
+{
+    snprintf(row->reason, sizeof row->reason, "%s", reason);
+    return state;
+}
+
+static enum region_state
+state_of(const struct region_marks *m, const struct region_marks_input *in, unsigned link,
+         struct regions_row *row)
+{
+    const struct region_link *l = &in->link[link];
+    bool is_recent = store_time_of(in->clock) - store_time_of(row->synced_until) <= BEHIND;
+    char name[CLUSTER_NAME_MAX];
+
+    if (l->trouble == REGION_REFUSED || (l->trouble == REGION_UNREACHABLE &&
+                                         (l->status_at == 0 || in->now - l->status_at > BLIP))) {
+        return row_say(row, l->trouble, l->reason);
+    }
+    if (l->status_at != 0 && !region_marks_agree(in, link)) {
+        return row_say(row, REGION_REFUSED,
+                       l->status.names != in->names
+                           ? "it lists other regions; each must list all others"
+                           : "its pools differ in their prefixes, regions= or lag=");
+    }
+    if (m->lacking != 0 && !is_recent) {
+        snprintf(row->reason, sizeof row->reason,
+                 "node %.80s is silent, or has other regions or none",
+                 view_name(in->view, m->lacking, name));
+        return REGION_UNKNOWN;
+    }
+    if (l->status_at == 0) {
+        return row_say(row, REGION_UNKNOWN, m->has_begun ? "no answer yet" : "this node starts");
+    }
+    if (!region_marks_are_level(m, in, link)) {
+        bool waits = m->debt != REGION_OWES_NOTHING || m->is_moved;
+
+        return row_say(row, REGION_COMPARING,
+                       waits ? "waits for a move of keys in this region" : "");
+    }
+    return is_recent && !l->is_full ? REGION_IN_SYNC : REGION_BEHIND;
+}
+
+struct regions_row
+region_rows_make(const struct region_marks *m, const struct region_marks_input *in, unsigned link,
+                 const struct region_compare *c)
+{
+    const struct region_link *l = &in->link[link];
+    struct regions_row row = { .synced_until = m->synced_until[link],
+                               .queued = region_link_queued(l),
+                               .is_full = l->is_full,
+                               .gaps = c->count,
+                               .sent_bytes = l->sent_bytes,
+                               .received_bytes = l->received_bytes,
+                               .sent = m->all.sent[link],
+                               .checked = m->all.checked[link] };
+
+    memcpy(row.name, l->region.name, sizeof row.name);
+    row.state = link != 0 ? state_of(m, in, link, &row) : REGION_IN_SYNC;
+    if (row.state == REGION_COMPARING && m->debt == REGION_OWES_NOTHING) {
+        row.percent = region_compare_percent(c, in->node);
+    }
+    return row;
+}

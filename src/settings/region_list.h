@@ -1,0 +1,35 @@
+/*
+ * region_list.h - parses the settings region and regions.
+ *
+ * Any thread. Tested in t/unit/settings/region_list.c and t/fuzz/regions.c.
+ */
+#pragma once
+#include "settings/settings.h"
+#include "types/region.h"
+
+#define REGION_LIST_ADDRESS_MAX 271u /* bytes */
+
+struct region_list_entry {
+    char name[REGION_NAME_MAX + 1];
+    char address[REGION_LIST_ADDRESS_MAX + 1]; /* empty for the own region */
+};
+
+struct region_list {
+    unsigned count;  /* with the own region; 0: there is no other */
+    uint64_t digest; /* of the names; equal in all regions that list each other */
+    struct region_list_entry entry[REGIONS_MAX]; /* the own region, then the others by name */
+};
+
+bool region_list_is_name(struct slice name);
+/* own: the setting region. others: "NAME=ADDRESS,...". */
+MUST_CHECK err_t region_list_parse(const char *own, const char *others, struct region_list *ret,
+                                   struct err_detail *d);
+/* Part of settings_check(): both settings are valid, and nothing travels from a standalone node. */
+MUST_CHECK err_t region_list_check(const struct settings *s, struct err_detail *d);
+
+/* True if the process sends changes to other regions. */
+static inline bool
+region_list_is_set(const struct settings *s)
+{
+    return SETTINGS_LIVE(s->cluster.regions[0]) != '\0' && settings_holds_keys(s);
+}
