@@ -75,6 +75,7 @@ text_load(struct settings *s, const char *path, struct names *known, struct err_
 {
     struct pools_file f = { .write_levels = s->cluster.write_levels,
                             .write_level = (enum write_level)s->cluster.write_level,
+                            .is_standalone = !settings_has_cluster(s),
                             .has_user = name_is_known,
                             .arg = known };
     struct err_detail why = { "out of memory" };

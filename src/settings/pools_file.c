@@ -8,6 +8,7 @@
 #include "encoding/uri.h"
 #include "settings/pools_print.h"
 #include "settings/pools_regions.h"
+#include "settings/region_list.h"
 #include "settings/write_level.h"
 
 #include <stdarg.h>
@@ -382,6 +383,8 @@ pool_end(struct parser *p, struct pool *pool)
                   "another region, so two regions could grant the same lock",
                   pool->name);
         pool->regions = POOL_REGIONS_NONE;
+    } else if (pool->regions != POOL_REGIONS_NONE && p->file->is_standalone) {
+        error_add(p, "regions= " REGION_LIST_NEEDS_CLUSTER);
     } else if (pool->lag > 0 && pool->regions != POOL_REGIONS_DELETES) {
         error_add(p, "lag goes with regions=deletes");
     }

@@ -19,6 +19,7 @@ struct pools_file {
     const char *write_levels;
     enum write_level write_level; /* of pools without a level */
     const struct pools *previous; /* its names keep their ids */
+    bool is_standalone;           /* no pool may travel to other regions */
     bool (*has_user)(void *arg, struct slice name);
     void (*on_error)(void *arg, unsigned line, const char *what); /* line 0: the whole file */
     void *arg;

@@ -3,7 +3,6 @@
 #include "encoding/sanitize.h"
 #include "encoding/tokenize.h"
 #include "encoding/uri.h"
-#include "settings/pools_file.h"
 
 #include <stdlib.h>
 
@@ -94,31 +93,13 @@ region_list_parse(const char *own, const char *others, struct region_list *ret,
     return ERR_OK;
 }
 
-static bool
-pools_travel(const char *text)
-{
-    struct pools_file file = { .text = slice_of(text, strlen(text)) };
-    struct pools *p = pools_file_parse(&file);
-    bool travel = p != NULL && p->has_regions;
-
-    pools_free(p);
-    return travel;
-}
-
 err_t
 region_list_check(const struct settings *s, struct err_detail *d)
 {
     struct region_list list;
     err_t e = region_list_parse(s->cluster.region, s->cluster.regions, &list, d);
 
-    if (e || settings_has_cluster(s)) {
-        return e;
-    }
-    if (list.count > 0 || (s->pools_text != NULL && pools_travel(s->pools_text))) {
-        return err_set(d, ERR_INVALID,
-                       "%s needs a cluster, because a standalone node remembers no deletes; set "
-                       "join, or cluster=yes",
-                       list.count > 0 ? "regions" : "a pool with regions=");
-    }
-    return ERR_OK;
+    return e || list.count == 0 || settings_has_cluster(s)
+               ? e
+               : err_set(d, ERR_INVALID, "regions " REGION_LIST_NEEDS_CLUSTER);
 }

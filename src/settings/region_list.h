@@ -8,6 +8,8 @@
 #include "types/region.h"
 
 #define REGION_LIST_ADDRESS_MAX 271u /* bytes */
+#define REGION_LIST_NEEDS_CLUSTER \
+    "needs a cluster, because a standalone node remembers no deletes; set join, or cluster=yes"
 
 struct region_list_entry {
     char name[REGION_NAME_MAX + 1];
@@ -24,7 +26,7 @@ bool region_list_is_name(struct slice name);
 /* own: the setting region. others: "NAME=ADDRESS,...". */
 MUST_CHECK err_t region_list_parse(const char *own, const char *others, struct region_list *ret,
                                    struct err_detail *d);
-/* Part of settings_check(): both settings are valid, and nothing travels from a standalone node. */
+/* Part of settings_check(): both settings are valid, and the node is not standalone. */
 MUST_CHECK err_t region_list_check(const struct settings *s, struct err_detail *d);
 
 /* True if the process sends changes to other regions. */

@@ -53,6 +53,7 @@ import page  # noqa: E402
 import persist  # noqa: E402
 import pools_near  # noqa: E402
 import pools_reserve  # noqa: E402
+import regions_apart  # noqa: E402
 import scale  # noqa: E402
 import scale_large  # noqa: E402
 import server  # noqa: E402
@@ -129,6 +130,8 @@ COMPARISONS = {
     "conditional": Comparison(conditional.tables, ["conditional"], alone, rounds=1, seconds=0),
     "pools": Comparison(pools_near.tables, ["pools"], rounds=5, seconds=2),
     "stampede": Comparison(stampede.tables, ["stampede"], beside_both, rounds=5, seconds=0),
+    "regions": Comparison(regions_apart.tables, ["regions", "regions repair"], alone, rounds=3,
+                          seconds=5),
     "start": Comparison(start.tables, [], alone, rounds=5, seconds=0),
     "shadow": Comparison(shadow.tables, [], alone, rounds=3, seconds=5),
     "scale": Comparison(scale.tables, [], rounds=1, seconds=0),

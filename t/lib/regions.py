@@ -10,6 +10,7 @@ import asyncio
 import collections
 import contextlib
 import os
+import shutil
 import tempfile
 import threading
 import time
@@ -87,14 +88,44 @@ def rows_of(node):
         return c.stats(b"regions")
 
 
+def keys_of(prefix, count):
+    return [b"%s%d" % (prefix, n) for n in range(count)]
+
+
+def write(region, keys, value):
+    """Stores the value under the keys, or deletes them if it is None."""
+    with region.running()[0].conn() as c:
+        for at in range(0, len(keys), 500):
+            some = keys[at:at + 500]
+            c.send(b"".join(b"delete %s\r\n" % key if value is None else
+                            b"set %s 0 0 %d\r\n%s\r\n" % (key, len(value), value) for key in some))
+            errors = {line for line in (c.line() for _ in some) if b"ERROR" in line}
+            if errors:
+                raise ValueError(errors)
+
+
+def read(region, keys):
+    """Returns the value of each key, or None."""
+    values = []
+    with region.running()[0].conn() as c:
+        for at in range(0, len(keys), 500):
+            some = keys[at:at + 500]
+            c.send(b"".join(b"mg %s v c\r\n" % key for key in some))  # with c, a failure is no miss
+            for _ in some:
+                line = c.line()
+                values.append(None if line == b"EN\r\n" else c.exact(int(line.split()[1]) + 2)[:-2])
+    return values
+
+
 class Regions:
     """delay: seconds in each direction. settings go to every node; "%s" in one is its region."""
 
-    def __init__(self, *names, nodes=1, pools=POOLS, delay=0, tls=False, wait=True, **settings):
+    def __init__(self, *names, nodes=1, pools=POOLS, delay=0, tls=False, wait=True,
+                 data_dirs=False, **settings):
         self.names, self.tls = names, tls
         self.clusters, self.fronts = {}, {}
         self.stack = contextlib.ExitStack()
-        self.dir = self.stack.enter_context(tempfile.TemporaryDirectory())
+        self.dir = tempfile.mkdtemp(prefix="magpie-t-")
         os.chmod(self.dir, 0o777)
         self.loop = asyncio.new_event_loop()
         threading.Thread(target=self.loop.run_forever, daemon=True).start()
@@ -107,6 +138,8 @@ class Regions:
                        for key, value in settings.items()}
                 own = {"threads": 1, "pools_file": self.path(name + ".pools"), "region": name,
                        "regions": self.others(name), **own}
+                if data_dirs:
+                    own["data_dir"] = self.path(name + "%d")
                 self.clusters[name] = self.stack.enter_context(Cluster(nodes, **own))
             if wait and not self.sync():
                 raise TimeoutError("the regions are not in sync: %s" % self.describe())
@@ -158,10 +191,10 @@ class Regions:
         rows = [rows_of(node) for node in self[name].running()]
         return {(row.get(other + ":state"), row.get(other + ":reason")) for row in rows}
 
-    def gaps(self):
+    def gaps(self, names=None):
         """Comparisons that the running nodes have begun."""
-        return sum(int(value) for node in self.nodes() for key, value in rows_of(node).items()
-                   if key.endswith(":gaps"))
+        return sum(int(value) for node in self.nodes(names)
+                   for key, value in rows_of(node).items() if key.endswith(":gaps"))
 
     def sync(self, *names, seconds=AGREE):
         """True once these regions, or all, have each other's changes from before the call."""
@@ -180,6 +213,13 @@ class Regions:
     def describe(self):
         return [rows_of(node) for node in self.nodes()]
 
+    def end(self):
+        """Stops all nodes without a line of TAP. Returns what has gone wrong, if anything."""
+        problems = [cluster.end() for cluster in self.clusters.values()]
+        self.stack.pop_all()
+        self.__exit__(None, None, None)
+        return next(filter(None, problems), None)
+
     def __enter__(self):
         return self
 
@@ -190,3 +230,4 @@ class Regions:
             for balancer in self.balancers.values():
                 balancer.close()
             self.loop.call_soon_threadsafe(self.loop.stop)
+            shutil.rmtree(self.dir, ignore_errors=True)

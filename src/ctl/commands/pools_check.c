@@ -102,6 +102,7 @@ pools_check_run(struct pools_check *c, const struct settings *s)
     struct pools_file f = { .text = c->text,
                             .write_levels = s->cluster.write_levels,
                             .write_level = (enum write_level)s->cluster.write_level,
+                            .is_standalone = !settings_has_cluster(s),
                             .has_user = user_exists,
                             .on_error = error_add,
                             .arg = c };
