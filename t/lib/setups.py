@@ -40,21 +40,26 @@ class Site(contextlib.ExitStack):
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         return done.returncode, done.stdout.decode()
 
-    def init(self, line):
+    def init(self, line, folder="cache"):
         """Runs init with a line in which "N" stands for the network."""
-        return self.ctl("init", "cache", *line.replace("N", NET).split(), "--port", self.port)
+        return self.ctl("init", folder, *line.replace("N", NET).split(), "--port", self.port)
 
     def install(self, role, machine, *words, **more):
         """Installs a role's folder on a machine."""
         return self.ctl("install", "-" if role == "-" else self.cache / role, *words,
                         DESTDIR=str(self.top / machine), **more)
 
+    def localize(self, machine, name):
+        """Writes the copy of an installed configuration that has the paths of that machine."""
+        root = self.top / machine
+        text = (root / "etc/magpie" / name).read_text()
+        (root / name).write_text(text.replace("= /", f"= {root}/"))
+
     def start(self, machine, host=None, *more):
         """Starts a machine's node at its address, or else its gateway, as the unit would."""
         root = self.top / machine
         name = "magpie.conf" if host else "magpied-gateway.conf"
-        text = (root / "etc/magpie" / name).read_text()
-        (root / name).write_text(text.replace("= /", f"= {root}/"))
+        self.localize(machine, name)
         own = ["-p", self.port, "-m", 64, *PATIENT] if host else ["--weight=0", "--require-join"]
         server = Server("--config", root / name, "-t", 1, *own, *more, host=host or "127.0.0.1")
         self.callback(shutil.rmtree, server.dir, ignore_errors=True)

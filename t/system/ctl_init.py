@@ -5,6 +5,7 @@ import fcntl
 import json
 import os
 import re
+import shutil
 import sys
 
 sys.dont_write_bytecode = True
@@ -13,6 +14,9 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import tap  # noqa: E402
 from server import program_exists  # noqa: E402
 from setups import FIRST, NET, Site, files  # noqa: E402
+
+EU = "N1 --sessions s: --region eu=eu.example.com:1"
+US = "N2 --sessions s: --region us=[2001:db8::1]:2"
 
 
 def changed(before, after):
@@ -78,7 +82,7 @@ def later_runs_only_add():
 
 def same_command_completes_an_interrupted_run():
     """Keeps only the files that a run has written up to some point."""
-    for line in FIRST, "N1":
+    for line in FIRST, "N1", EU:
         with Site() as site:
             order = re.findall(r"wrote cache/(.*)", site.init(line)[1])
             wrong = []
@@ -104,6 +108,14 @@ def bad_input_writes_nothing():
         ("", "", "N1 --team a --sessions s:", "TEAM=PREFIX"),
         ("", "", "N1 --sessions %", "invalid"), ("", "", "[::1]", "expected HOST"),
         ("", "", "N1 N2 N3 --sessions k --locks k", "invalid"),
+        ("", "", "N1 --team region", "not admin or region"), ("", "", "N1 --peer x", "--region"),
+        ("", "", "N1 --region eu=h:1", "no pool would travel"), ("", "", "N1 --region eu", "HOST"),
+        ("", "", "N1 --region eu=h:", "HOST:PORT"), ("", "", "N1 --region eu=::1:2", "HOST:PORT"),
+        ("", "", "N1 --region eu=notls:h:1", "HOST:PORT"), ("", "", "N1 --region =h:1", "a name"),
+        ("", "", EU + " --region us=h:1", "expected one"), ("", "", EU + " --deletes x", "teams"),
+        (EU, "", "--region us=h:1", "is the region eu"), (EU, "peer", "", "--region again"),
+        (EU, "", "--peer cache/peer", "only the other"), (EU, "", "--peer x", "the file peer"),
+        (EU, "", "--peer cache/node/ca.pem", "the file peer"),
         ("N1@a", "", "N1@b", "another zone"), ("N1", "ca.key", "N2", "put it back"),
         ("N1", "node/cluster.keys", "", "put it back"), ("N1", "node/users", "", "put it back"),
         ("N1", "node/node.key", "--renew", "put it back"),
@@ -116,6 +128,58 @@ def bad_input_writes_nothing():
             code, said = site.init(line)
             tap.ok(code == 2 and want in said and files(site.top) == before and
                    site.cache.exists() == bool(earlier), f"{removed} {line}", said)
+
+
+def regions_exchange_only_their_peer_files():
+    """The folder "cache" is eu."""
+    with Site() as site:
+        site.init("N1 N3 N4 --sessions s: --locks l:")
+        for line, folder in ((EU, "cache"), (US + " --peer cache/peer", "us"),
+                             ("--peer us/peer", "cache")):
+            tap.is_(site.init(line, folder)[0], 0, line)
+        made = files(site.top)
+        tap.is_(re.findall(r"(\S+) regions=(\w+)", made["cache/node/pools"]),
+                [("default.sessions", "writes")], "only the sessions travel")
+        tap.ok("regions = us=[2001:db8::1]:2\n" in made["cache/node/magpie.conf"]
+               and made["us/node/ca.pem"] in made["cache/node/region-ca.pem"], "eu knows us")
+        for secret, want in (
+            (made["cache/ca.key"], {"cache/ca.key"}),
+            (re.search(r"\S{43}=", made["cache/node/cluster.keys"])[0], {"cache/node/cluster.keys"}),
+            (made["cache/node/region.password"].strip(),
+             {f"{folder}/{name}" for folder in ("cache", "us")
+              for name in ("peer", "node/users", "node/region.password")}),
+        ):
+            tap.is_({path for path in made if secret in made[path]}, want, min(want))
+        tap.is_(site.init(EU + " --peer us/peer"), (0, ""), "a second run changes nothing")
+        site.init("--region us=us.example.com:3", "us")
+        tap.is_(site.init("--peer us/peer"), (0, "wrote cache/node/magpie.conf\n"), "new address")
+        for name, old, new in (("pools", " regions=writes", ""), ("magpie.conf", "regions", "#")):
+            path = site.cache / "node" / name
+            path.write_text(path.read_text().replace(old, new))
+        site.init("--sessions t: --deletes default")
+        made = files(site.cache)
+        tap.is_(re.findall(r"(\S+) regions=(\w+)", made["node/pools"]),
+                [("default", "deletes"), ("default.sessions2", "writes")], "an edit stays")
+        tap.ok("BEGIN" not in made["node/region-ca.pem"], "a removed region's CA is not trusted")
+
+
+def peer_that_does_not_fit_is_refused():
+    """Each row: how the peer's folder is made, and a part of the error."""
+    with Site() as site:
+        site.init(EU)
+        shutil.copytree(site.cache, site.top / "0")
+        (site.top / "0/peer").write_text((site.cache / "peer").read_text().replace("eu", "ap"))
+        site.init(US + " --peer cache/peer", "us")
+        site.init("--peer us/peer")
+        for folder, (line, want) in enumerate((
+            ("", "do not copy"), (US, "another CA"),
+            ("N3 --sessions s: --region ap=h:1", "another password"),
+            ("N3 --sessions t: --region ap=h:1", "other pools"),
+        )):
+            assert not line or site.init(line, folder)[0] == 0
+            before = files(site.cache)
+            code, said = site.init(f"--peer {folder}/peer")
+            tap.ok(code == 2 and want in said and files(site.cache) == before, want, said)
 
 
 def damaged_file_is_an_error():
@@ -192,4 +256,5 @@ if __name__ == "__main__":
              same_command_completes_an_interrupted_run, bad_input_writes_nothing,
              damaged_file_is_an_error, second_run_on_a_folder_is_refused,
              json_names_the_written_files, files_with_crlf_and_a_bom_mean_the_same,
-             rotated_key_reaches_the_other_folders])
+             rotated_key_reaches_the_other_folders, regions_exchange_only_their_peer_files,
+             peer_that_does_not_fit_is_refused])

@@ -7,6 +7,7 @@
 #include "ctl/cli/profile.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/commands/commands.h"
+#include "ctl/setup/peers.h"
 #include "ctl/setup/secrets.h"
 #include "ctl/setup/teams.h"
 #include "net/sockaddr.h"
@@ -25,6 +26,7 @@
 struct init {
     struct file_set files;
     struct machines machines;
+    struct peers_own region;
     uint32_t port;     /* for clients */
     const char *seeds; /* the value of the setting join */
 };
@@ -161,7 +163,7 @@ static void
 teams_write(struct init *init, const struct subcommand_call *c)
 {
     struct file_set *s = &init->files;
-    const char *word;
+    const char *word, *earlier = file_set_get(s, "node/pools");
 
     for (unsigned at = 0; (word = subcommand_next_value(c, "team", &at));) {
         teams_add(s, word, init->seeds);
@@ -183,6 +185,12 @@ teams_write(struct init *init, const struct subcommand_call *c)
             durability_add(init, true);
         }
     }
+    if (init->region.name) {
+        teams_send_sessions(s, init->region.is_new ? NULL : earlier);
+    }
+    for (unsigned at = 0; (word = subcommand_next_value(c, "deletes", &at));) {
+        teams_send_deletes(s, word);
+    }
     teams_finish(s);
 }
 
@@ -194,13 +202,16 @@ folder_write(const struct subcommand_call *c, struct err_detail *d)
 
     port_choose(&init, c->port);
     machines_collect(&init, c);
-    secrets_create(&init.files, &init.machines, (c->given & SUBCOMMAND_RENEW) != 0);
+    init.region = peers_find_own(&init.files, c);
+    secrets_create(&init.files, &init.machines, init.region.host,
+                   (c->given & SUBCOMMAND_RENEW) != 0);
     member_write(&init, "node", "memory_limit = auto\npools_file = /etc/magpie/pools");
     teams_write(&init, c);
     if (init.machines.count > init.machines.node_count) {
         witness_write(&init);
     }
     profile_write(&init, "operator", false);
+    peers_write(&init.files, &init.region, c);
     return file_set_commit(&init.files, (c->given & SUBCOMMAND_JSON) != 0);
 }
 

@@ -208,6 +208,10 @@ member_install(struct install *in, const char *conf, const char *host)
     if (file_set_value(s, conf, "pools_file", '=')) {
         file_install(in, "pools", FILE_SET_PUBLIC);
     }
+    if (source_find(in, "region.password")) {
+        file_install(in, "region.password", FILE_SET_SERVICE);
+        file_install(in, "region-ca.pem", FILE_SET_PUBLIC);
+    }
     if (own->zone) {
         conf = file_set_text(s, "zone = %s\n%s", own->zone, conf);
     }

@@ -111,3 +111,15 @@ certificate_new_server(struct file_set *s, const char *key, const char *names, c
     X509_free(cert);
     return pem_take(s, out, ok);
 }
+
+bool
+certificate_is_valid(const char *text)
+{
+    BIO *in = BIO_new_mem_buf(text, -1);
+    X509 *cert = in ? PEM_read_bio_X509(in, NULL, NULL, NULL) : NULL;
+    bool is_valid = cert != NULL;
+
+    BIO_free(in);
+    X509_free(cert);
+    return is_valid;
+}

@@ -154,6 +154,24 @@ file_set_append(struct file_set *s, const char *name, const char *line)
     file_set_put(s, name, file_set_text(s, "%s%s\n", old, line), FILE_SET_PRIVATE);
 }
 
+void
+file_set_assign(struct file_set *s, const char *name, const char *key, const char *value)
+{
+    const char *text = file_set_create(s, name, "");
+
+    for (struct slice rest = slice_of(text, strlen(text)); rest.len > 0;) {
+        struct slice line = lines_take(&rest), found, old;
+
+        if (server_request_split(line, '=', &found, &old) && slice_is(found, key)) {
+            text = file_set_text(s, "%.*s%s = %s%s", (int)(line.ptr - text), text, key, value,
+                                 line.ptr + line.len);
+            file_set_put(s, name, text, FILE_SET_PRIVATE);
+            return;
+        }
+    }
+    file_set_append(s, name, file_set_text(s, "%s = %s", key, value));
+}
+
 const char *
 file_set_value(struct file_set *s, const char *text, const char *key, char separator)
 {

@@ -54,6 +54,8 @@ void file_set_put(struct file_set *s, const char *name, const char *text,
 const char *file_set_create(struct file_set *s, const char *name, const char *text);
 /* Appends a line to a file, which may be new. */
 void file_set_append(struct file_set *s, const char *name, const char *line);
+/* Changes the first line like "KEY = VALUE" in a file, or appends one. */
+void file_set_assign(struct file_set *s, const char *name, const char *key, const char *value);
 
 /* Returns the value of the first line like "KEY = VALUE", or NULL. text may be NULL. */
 const char *file_set_value(struct file_set *s, const char *text, const char *key, char separator);

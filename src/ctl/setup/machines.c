@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #define NAME_MAX_BYTES 63
+#define DNS_MAX_BYTES  253
 #define HOST_LETTERS   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-."
 
 const char *
@@ -19,11 +20,11 @@ name_is_of(const char *name, const char *letters)
 {
     size_t len = strlen(name);
 
-    return len > 0 && len <= NAME_MAX_BYTES && name[0] != '-' && strspn(name, letters) == len;
+    return len > 0 && len <= DNS_MAX_BYTES && name[0] != '-' && strspn(name, letters) == len;
 }
 
-static bool
-host_is_valid(const char *host)
+bool
+machines_is_host(const char *host)
 {
     struct addr ip;
 
@@ -48,9 +49,10 @@ machine_append(struct machines *all, struct file_set *s, struct machine m, const
             problem = "a witness needs a zone of its own";
         }
     }
-    if (!host_is_valid(m.host)) {
+    if (!machines_is_host(m.host) || strlen(m.host) > NAME_MAX_BYTES) {
         problem = "expected HOST or HOST@ZONE; --port sets the port";
-    } else if (m.zone && !name_is_of(m.zone, HOST_LETTERS "_")) {
+    } else if (m.zone &&
+               (!name_is_of(m.zone, HOST_LETTERS "_") || strlen(m.zone) > NAME_MAX_BYTES)) {
         problem = "not a name for a zone";
     } else if (m.role == MACHINE_WITNESS && !m.zone) {
         problem = "a witness needs zones";

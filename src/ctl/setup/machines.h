@@ -25,6 +25,8 @@ struct machines {
 
 /* Returns "node" or "witness". */
 const char *machines_role_name(enum machine_role role);
+/* True for a DNS name, and for an IP address without brackets. */
+bool machines_is_host(const char *host);
 /* Adds the machines of a file's text, which may be NULL. */
 void machines_parse(struct machines *all, struct file_set *s, const char *text);
 /* Adds HOST or HOST@ZONE to the list and to the file node/machines, unless it is there. */

@@ -75,8 +75,14 @@ certificate_is_foreign(const char *text)
     return text && strncmp(text, OWN_MARK, strlen(OWN_MARK)) != 0;
 }
 
+static const char *
+name_append(struct file_set *s, const char *names, const char *host)
+{
+    return file_set_text(s, "%s,%s:%s", names, sockaddr_parse_ip(host, NULL) ? "IP" : "DNS", host);
+}
+
 static void
-certificate_update(struct file_set *s, const struct machines *all, bool renews)
+certificate_update(struct file_set *s, const struct machines *all, const char *front, bool renews)
 {
     const char *old = file_set_get(s, "node/node.pem"), *names = "DNS:magpie,IP:127.0.0.1";
     bool has_ca = file_set_get(s, "node/ca.pem") != NULL;
@@ -88,10 +94,9 @@ certificate_update(struct file_set *s, const struct machines *all, bool renews)
         return;
     }
     for (const struct machine *m = all->machine; m < all->machine + all->count; m++) {
-        const char *kind = sockaddr_parse_ip(m->host, NULL) ? "IP" : "DNS";
-
-        names = file_set_text(s, "%s,%s:%s", names, kind, m->host);
+        names = name_append(s, names, m->host);
     }
+    names = front ? name_append(s, names, front) : names;
     const char *mark = file_set_text(s, OWN_MARK "%s", names);
 
     if (old && has_ca && !renews && file_set_has_line(old, mark)) {
@@ -109,7 +114,7 @@ certificate_update(struct file_set *s, const struct machines *all, bool renews)
 }
 
 void
-secrets_create(struct file_set *s, const struct machines *all, bool renews)
+secrets_create(struct file_set *s, const struct machines *all, const char *front, bool renews)
 {
     struct keyring ring = { 0 };
     uint8_t key[KEYRING_KEY] = { 0 };
@@ -130,7 +135,7 @@ secrets_create(struct file_set *s, const struct machines *all, bool renews)
         (void)keyring_install(&ring, key, 0); /* an empty ring takes any key */
         keys_write(s, "node/cluster.keys", &ring);
     }
-    certificate_update(s, all, renews);
+    certificate_update(s, all, front, renews);
 }
 
 void

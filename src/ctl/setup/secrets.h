@@ -7,8 +7,9 @@
 #include "ctl/setup/machines.h"
 
 /* Creates the cluster key, the CA, and the one certificate that all machines share. Signs that
- * again if the machines have changed, or if renews is set. Keeps a certificate of another CA. */
-void secrets_create(struct file_set *s, const struct machines *all, bool renews);
+ * again if the machines have changed, or if renews is set. Keeps a certificate of another CA.
+ * front is a further host for the certificate, such as a load balancer, or NULL. */
+void secrets_create(struct file_set *s, const struct machines *all, const char *front, bool renews);
 /* Derives a key file from node/cluster.keys: that of a team, or a copy if team is NULL. Replaces
  * the file only if node/cluster.keys is from a later key rotation. */
 void secrets_derive_keys(struct file_set *s, const char *name, const char *team);

@@ -2,6 +2,7 @@
 #include "ctl/cli/server_request.h"
 #include "ctl/setup/secrets.h"
 #include "settings/pools_file.h"
+#include "types/region.h"
 
 #define NAME_LETTERS "abcdefghijklmnopqrstuvwxyz0123456789-_"
 #define PERCENT      (POOLS_WHOLE / 100)
@@ -75,9 +76,10 @@ teams_add(struct file_set *s, const char *team, const char *seeds)
     size_t len = strlen(team);
 
     if (len == 0 || len > POOLS_NAME_MAX || strspn(team, NAME_LETTERS) != len || team[0] == '-' ||
-        strcmp(team, "admin") == 0) {
-        file_set_fail(s, "--team %.64s: a name consists of a-z, 0-9, _ and -, and is not admin",
-                      team);
+        strcmp(team, "admin") == 0 || strcmp(team, REGION_LOGIN) == 0) {
+        file_set_fail(
+            s, "--team %.64s: a name consists of a-z, 0-9, _ and -, and is not admin or region",
+            team);
         return;
     }
     if (prefix[0] != '\0') {
@@ -139,6 +141,63 @@ teams_add_prefix(struct file_set *s, const char *word, enum teams_use use)
     }
     pools_free(pools);
     return is_new;
+}
+
+/* Inserts the option regions after the name of a listed pool, unless the pool has that option. */
+static void
+pool_send(struct file_set *s, const struct pool *pool, const char *what)
+{
+    const char *text = file_set_create(s, "node/pools", ""), *at = text;
+
+    if (s->error || pool->regions != POOL_REGIONS_NONE) {
+        return;
+    }
+    for (unsigned line = 1; line < pool->line; line++) {
+        at = strchr(at, '\n') + 1;
+    }
+    at = strstr(at, pool->name) + strlen(pool->name);
+    text = file_set_text(s, "%.*s regions=%s%s", (int)(at - text), text, what, at);
+    file_set_put(s, "node/pools", text, FILE_SET_PRIVATE);
+}
+
+void
+teams_send_sessions(struct file_set *s, const char *earlier)
+{
+    struct pools *old = pools_parse(s, earlier);
+    struct pools *pools = pools_parse(s, file_set_get(s, "node/pools"));
+
+    for (unsigned id = 0; old && pools && id < pools->id_count; id++) {
+        const struct pool *pool = &pools->pool[id];
+
+        if (pool->line > 0 && strstr(pool->name, ".sessions") && !pool_is_listed(old, pool->name)) {
+            pool_send(s, pool, "writes");
+        }
+    }
+    pools_free(old);
+    pools_free(pools);
+}
+
+void
+teams_send_deletes(struct file_set *s, const char *team)
+{
+    struct pools *pools = pools_parse(s, file_set_get(s, "node/pools"));
+
+    if (pools && pool_is_listed(pools, team)) {
+        pool_send(s, pools_find(pools, slice_of(team, strlen(team))), "deletes");
+    } else {
+        file_set_fail(s, "--deletes %.64s: expected one of the teams", team);
+    }
+    pools_free(pools);
+}
+
+uint64_t
+teams_digest_regions(struct file_set *s)
+{
+    struct pools *pools = pools_parse(s, file_set_get(s, "node/pools"));
+    uint64_t digest = pools ? pools->regions_digest : 0;
+
+    pools_free(pools);
+    return digest;
 }
 
 void

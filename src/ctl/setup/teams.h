@@ -16,5 +16,12 @@ void teams_add(struct file_set *s, const char *team, const char *seeds);
 /* Gives the keys of [TEAM=]PREFIX a pool with the write level that this use needs. Returns false
  * if they have one already. */
 bool teams_add_prefix(struct file_set *s, const char *word, enum teams_use use);
+/* Gives regions=writes to the pools of sessions, except those that the text earlier lists. That
+ * is an earlier node/pools, or NULL. */
+void teams_send_sessions(struct file_set *s, const char *earlier);
+/* Gives regions=deletes to a team's own pool. */
+void teams_send_deletes(struct file_set *s, const char *team);
+/* Returns the digest of the pools that travel, which regions compare; 0 if there are none. */
+uint64_t teams_digest_regions(struct file_set *s);
 /* Checks node/pools, and updates the key files of all gateways after a key rotation. */
 void teams_finish(struct file_set *s);
