@@ -72,6 +72,7 @@ SAMPLES = {
     "metrics.serviceMonitor.scrapeTimeout": "7s",
     "networkPolicy.from": [{"podSelector": {"matchLabels": {"app": "shop"}}}],
     "networkPolicy.gateways": [{"podSelector": {"matchLabels": {"app": "shop"}}}],
+    "networkPolicy.regions": [{"ipBlock": {"cidr": "192.0.2.0/24"}}],
     "pdb.create": False,
     "persistence.accessModes": ["ReadWriteOncePod"],
     "persistence.selector": {"matchLabels": {"a": "b"}},
@@ -82,6 +83,13 @@ SAMPLES = {
     "podSecurityContext": {"enabled": False},
     "pools": {"a": {"prefixes": ["a:"]}},
     "readinessProbe.enabled": False,
+    "regionGateway.resources": {"limits": {"cpu": 2}},
+    "regionGateway.service.externalTrafficPolicy": "Local",
+    "regionGateway.service.loadBalancerIP": "192.0.2.1",
+    "regionGateway.service.loadBalancerSourceRanges": ["192.0.2.0/24"],
+    "regionGateway.service.nodePort": 30012,
+    "regionGateway.service.type": "NodePort",
+    "regions": {"us": "us.example.com:11211"},
     "replicas": 3,
     "resources": {"limits": {"cpu": 2}},
     "service.clusterIP": "None",
@@ -103,8 +111,11 @@ SAMPLES = {
     "workload": "Deployment",
     "zones.source": "none",
 }
+REGION = "region=eu,regionSecret=mine,auth.enabled=true,pools.default.regions=deletes"
 # The values that a value needs, by a pattern of its name.  The first match applies.
 NEEDS = [
+    (r"region", REGION + ",regionGateway.service.type=LoadBalancer"),
+    (r"networkPolicy\.regions", REGION + ",networkPolicy.enabled=true"),
     (r"(auth|redis|tls|persistence|startupProbe|metrics\.\w+)\.(?!enabled)", r"\1.enabled=true"),
     (r"(flash|gateway|networkPolicy)\.(?!enabled)", r"\1.enabled=true"),
     (r"backup\.enabled", "backup.existingClaim=mine"),
@@ -189,7 +200,7 @@ def every_value_has_an_effect(kubectl):
             before[needs] = [helm(*command) for _ in range(2)]
             if len({without_chance(text) for _, text in before[needs]}) != 1:
                 raise ValueError("two renderings differ with " + needs)
-        command[-1] = re.sub(re.escape(name) + r"=\w+", "", needs)  # --set would win
+        command[-1] = re.sub(rf"(?<![\w.]){re.escape(name)}=\w+,?", "", needs)  # --set would win
         works, text = helm(*command, "-f", "-", stdin=json.dumps(sample_for(name, member)))
         worked, was = before[needs][0]
         if (works != worked) != (name in CHECKS) or without_chance(text) == without_chance(was):

@@ -77,7 +77,47 @@ def nodes_and_gateways_name_their_operators():
         tap.is_(re.findall(r'MAGPIE_OPERATORS, value: "(.*)"', text), wanted, f"with {values}")
 
 
+REGION = {"region": "eu", "regions": {"us": "us.example.com:11211", "ap": "[2001:db8::1]:7"},
+          "regionSecret": "mine", "auth": {"enabled": True},
+          "pools": {"default": {"regions": "deletes", "lag": "3s"}}}
+
+
+def regions_get_gateways_with_one_login():
+    text = template(**REGION, networkPolicy={"enabled": True}, extraArgs=["--tls=no"])[1]
+    objects = objects_in(text)
+    node, gateway = pod_of(objects), objects["Deployment"]["spec"]["template"]["spec"]
+    tap.is_([variables(node)["MAGPIE_REGION"], variables(node)["MAGPIE_REGIONS"]],
+            ["eu", "ap=[2001:db8::1]:7,us=us.example.com:11211"], "the nodes' settings")
+    tap.ok("default regions=deletes lag=3s" in objects["ConfigMap"]["data"]["pools"], "the pool")
+    tap.is_([(row["secret"]["name"], item["key"]) for row in
+             gateway["volumes"][-1]["projected"]["sources"] for item in row["secret"]["items"]],
+            [("a-magpie-keys", "cluster.keys"), ("mine", "tls.crt"), ("mine", "tls.key"),
+             ("mine", "password")], "the gateways' secrets")
+    args = dict(arg.split("=") for arg in gateway["containers"][0]["args"])
+    tap.is_((args["--tenant"], args["--tls"], "MAGPIE_OPERATORS" in variables(gateway)),
+            ("region", "yes", False), "their rights")
+    tap.ok("app: a-magpie-regions" in text.split("kind: NetworkPolicy")[1], "they may join")
+
+
+def incomplete_or_unsafe_regions_are_refused():
+    def pool(**options):
+        return {"pools": {**REGION["pools"], "b": {"prefixes": ["b"], **options}}}
+
+    for values, error in (({"region": ""}, "needs region"), ({"regionSecret": ""}, "regionSecret"),
+                          ({"auth": {}}, "a cluster key"), ({"pools": {}}, "needs a pool"),
+                          ({"region": "us"}, "own name"), ({"image": {"tag": "0.4.0"}}, "newer"),
+                          ({"regions": {"us": "notls:us:1"}}, "pattern"),
+                          ({"regions": {name: "h:1" for name in "abcdefgh"}}, "at most seven"),
+                          ({"auth": {"enabled": True, "operators": ["region"]}}, "cannot name"),
+                          (pool(users=["region"]), "names the user region"),
+                          (pool(level="quorum", regions="writes"), "the same lock"),
+                          (pool(regions="writes", lag="1s"), "lag goes with")):
+        passes, said = template(**{**REGION, **values})
+        tap.ok(not passes and error in said, error, said[:300])
+
+
 if __name__ == "__main__":
     tap.run([server_reads_the_rendered_pools, pools_that_would_stop_a_pod_are_refused,
-             tenants_join_the_file_of_users, nodes_and_gateways_name_their_operators]
+             tenants_join_the_file_of_users, nodes_and_gateways_name_their_operators,
+             regions_get_gateways_with_one_login, incomplete_or_unsafe_regions_are_refused]
             if has("chart", "helm") else [])

@@ -52,6 +52,7 @@ memoryLimit: auto
 #   sessions: {prefixes: ["session:"], level: all, reserve: 20%, users: [shop]}
 #   thumbs: {prefixes: [img_, thumb_], max: 2Gi, users: [media], readers: [shop], near: 1s}
 #   pages: {prefixes: ["page:"], refill: 300ms}
+#   rows: {prefixes: ["row:"], regions: deletes, lag: 10s}
 pools: {}
 
 # Arguments of magpied, such as [--max-connections=4096, --write-level=all]; see doc/settings.md.
@@ -109,6 +110,34 @@ gateway:
   tolerations: []
   affinity: {}
   priorityClassName: ""
+
+# The name of this cluster among its regions; see doc/regions.md.  It needs regionSecret, a pool
+# with "regions", and a cluster key (auth, tls or clusterKeys).
+region: ""
+# The other regions, such as {us: "cache.us.example.com:11211"}.  A change restarts the pods in turn.
+regions: {}
+# A Secret with these keys.  password: of the login "region", equal in all regions.  ca.crt: the CAs
+# of the other regions.  tls.crt and tls.key: for the host by which they reach this region.
+regionSecret: ""
+# The gateways for the other regions, behind the Service NAME-regions.  They require TLS, have only
+# the login "region", and reach only the pools that travel.
+regionGateway:
+  replicaCount: 2
+  # Merged into {requests: {cpu: 50m}, limits: {memory: 256Mi}}.
+  resources: {}
+  # A Secret with tls.crt and tls.key, instead of those in regionSecret.
+  tlsSecret: ""
+  service:
+    # Usually LoadBalancer.  It must pass TCP through.
+    type: ClusterIP
+    port: 11211
+    annotations: {}
+    # For the types NodePort and LoadBalancer.
+    nodePort: ""
+    externalTrafficPolicy: ""
+    # For the type LoadBalancer.
+    loadBalancerIP: ""
+    loadBalancerSourceRanges: []
 
 # Each pod takes the zone of its machine, so that the replicas of a key are in different zones.
 zones:
@@ -243,6 +272,9 @@ networkPolicy:
   from: []
   # Pods with a gateway as a sidecar, as in a NetworkPolicy's "from".
   gateways: []
+  # The other regions, as in a NetworkPolicy's "from".  Empty: all.  Behind a load balancer, an
+  # ipBlock needs regionGateway.service.externalTrafficPolicy=Local.
+  regions: []
 
 pdb:
   create: true

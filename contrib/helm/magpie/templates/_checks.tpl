@@ -34,6 +34,9 @@
 {{- if (.Values.gateway).enabled }}
 {{- include "magpie.validateGateway" . }}
 {{- end }}
+{{- if or .Values.region (include "magpie.regions" .) }}
+{{- include "magpie.validateRegions" . }}
+{{- end }}
 {{- if (.Values.flash).enabled }}
 {{- include "magpie.validateFlash" . }}
 {{- end }}
@@ -63,6 +66,30 @@
 {{- end }}
 {{- if or (lt $items 2) (gt $items (div (mul $limit 3) 4)) }}
 {{- fail (printf "gateway.memoryLimit (%dMi) must be from 2Mi to 75 %% of gateway.resources.limits.memory (%dMi)" $items $limit) }}
+{{- end }}
+{{- end }}
+
+{{/* Ends the rendering if the cluster cannot be a region. */}}
+{{- define "magpie.validateRegions" -}}
+{{- $travels := false }}
+{{- range .Values.pools }}{{ $travels = or $travels (.).regions }}{{ end }}
+{{- $others := include "magpie.regions" . }}
+{{- if not .Values.region }}
+{{- fail "regions needs region, the name of this cluster" }}
+{{- else if toString .Values.image.tag | regexMatch "^v?0\\.[1-4]\\.0" }}
+{{- fail "region needs an image that is newer than 0.4.0" }}
+{{- else if get (.Values.regions | default dict) .Values.region }}
+{{- fail (printf "regions has this cluster's own name %s: list only the other regions" .Values.region) }}
+{{- else if or (gt (splitList "," $others | len) 7) (gt (len $others) 1023) }}
+{{- fail "regions takes at most seven other regions, in 1023 bytes" }}
+{{- else if not .Values.regionSecret }}
+{{- fail "region needs regionSecret, with the keys password, ca.crt, tls.crt and tls.key" }}
+{{- else if not (include "magpie.hasKeys" .) }}
+{{- fail "region needs a cluster key: set auth.enabled, tls.enabled or clusterKeys.existingSecret" }}
+{{- else if and .Values.auth.enabled (prepend (.Values.auth.operators | default list) .Values.auth.username | has "region") }}
+{{- fail "auth.username and auth.operators cannot name region, the login of the other regions" }}
+{{- else if not $travels }}
+{{- fail "region needs a pool with regions=writes or regions=deletes" }}
 {{- end }}
 {{- end }}
 
@@ -199,6 +226,9 @@ tls.existingSecret has no effect, because tls.enabled is false.
 {{- end }}
 {{- if and .Values.networkPolicy.from (not .Values.networkPolicy.enabled) }}
 networkPolicy.from has no effect, because networkPolicy.enabled is false.
+{{- end }}
+{{- if and (.Values.networkPolicy).regions (not .Values.networkPolicy.enabled) }}
+networkPolicy.regions has no effect, because networkPolicy.enabled is false.
 {{- end }}
 {{- range $key := list "commonLabels" "podLabels" }}
 {{- if ne (get (get $.Values $key | default dict) "app" | default (include "magpie.name" $)) (include "magpie.name" $) }}

@@ -104,7 +104,7 @@ command: [{{ append $before "magpied" | join ", " }}]
   {{- end }}
   {{- if .Values.auth.enabled }}
   - {name: MAGPIE_AUTH_FILE, value: /run/magpie/users}
-  {{- if not (toString .Values.image.tag | regexMatch "^v?0\\.[1-4]\\.0") }}
+  {{- if not (or .isForRegions (toString .Values.image.tag | regexMatch "^v?0\\.[1-4]\\.0")) }}
   - {name: MAGPIE_OPERATORS, value: {{ prepend (.Values.auth.operators | default list) .Values.auth.username | join "," | quote }}}
   {{- end }}
   {{- end }}

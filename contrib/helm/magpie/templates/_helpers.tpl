@@ -165,7 +165,7 @@ memcached-password
     name: {{ include "magpie.authSecret" . }}
     items: [{key: {{ include "magpie.passwordKey" . | quote }}, path: password}]
 {{- end }}
-{{- if .Values.tls.enabled }}
+{{- if and .Values.tls.enabled (not .isForRegions) }}
 - secret:
     name: {{ include "magpie.tlsSecret" . }}
     items: [{key: ca.crt, path: ca.crt}]

@@ -3,6 +3,15 @@
 {{- if ne (.Values.replicas | default 2 | int) 2 }}{{ int .Values.replicas }}{{ end }}
 {{- end }}
 
+{{/* The setting "regions".  A member that is null has been removed. */}}
+{{- define "magpie.regions" -}}
+{{- $all := list }}
+{{- range $name, $address := .Values.regions }}
+{{- if $address }}{{ $all = print $name "=" $address | append $all }}{{ end }}
+{{- end }}
+{{- join "," $all -}}
+{{- end }}
+
 {{/* The pod template of the nodes, for the StatefulSet and the Deployment. */}}
 {{- define "magpie.node" -}}
 {{- $name := include "magpie.name" . }}
@@ -84,6 +93,14 @@ spec:
         {{- if .Values.pools }}
         - {name: MAGPIE_POOLS_FILE, value: /etc/magpie-pools/pools}
         {{- end }}
+        {{- if .Values.region }}
+        - {name: MAGPIE_REGION, value: {{ quote .Values.region }}}
+        {{- end }}
+        {{- with include "magpie.regions" . }}
+        - {name: MAGPIE_REGIONS, value: {{ quote . }}}
+        - {name: MAGPIE_REGION_PASSWORD_FILE, value: /etc/magpie-region/password}
+        - {name: MAGPIE_REGION_CA, value: /etc/magpie-region/ca.crt}
+        {{- end }}
       {{- include "magpie.env" . | indent 6 }}
       ports:
         - {name: memcached, containerPort: 11211}
@@ -128,6 +145,9 @@ spec:
         {{- if .Values.pools }}
         - {name: magpie-pools, mountPath: /etc/magpie-pools, readOnly: true}
         {{- end }}
+        {{- if include "magpie.regions" . }}
+        - {name: magpie-region, mountPath: /etc/magpie-region, readOnly: true}
+        {{- end }}
         {{- include "magpie.mounts" . | indent 8 }}
     {{- with .Values.sidecars }}
     {{- tpl (toYaml .) $ | nindent 4 }}
@@ -147,6 +167,13 @@ spec:
     {{- if .Values.pools }}
     - name: magpie-pools
       configMap: {name: {{ $name }}-pools}
+    {{- end }}
+    {{- if include "magpie.regions" . }}
+    - name: magpie-region
+      secret:
+        secretName: {{ quote .Values.regionSecret }}
+        defaultMode: 288 # 0440
+        items: [{key: password, path: password}, {key: ca.crt, path: ca.crt}]
     {{- end }}
     {{- include "magpie.volumes" . | indent 4 }}
 {{- end }}

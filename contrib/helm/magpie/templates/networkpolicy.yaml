@@ -38,12 +38,33 @@ spec:
     {{- if (.Values.gateway).enabled }}
     {{- $gateways = dict "app" (print $name "-gateway") | dict "matchLabels" | dict "podSelector" | append $gateways }}
     {{- end }}
+    {{- if .Values.region }}
+    {{- $gateways = dict "app" (print $name "-regions") | dict "matchLabels" | dict "podSelector" | append $gateways }}
+    {{- end }}
     {{- with $gateways }}
     - from:
         {{- toYaml . | nindent 8 }}
       ports:
         - {port: 21211}
     {{- end }}
+{{- if .Values.region }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}-regions
+  {{- include "magpie.metadata" (list $) | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels: {app: {{ $name }}-regions}
+  ingress:
+    - ports:
+        - {port: 11211}
+      {{- with .Values.networkPolicy.regions }}
+      from:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+{{- end }}
 {{- if (.Values.gateway).enabled }}
 ---
 apiVersion: networking.k8s.io/v1

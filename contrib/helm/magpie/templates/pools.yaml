@@ -23,6 +23,14 @@ data:
     {{- fail (printf "pools.%s cannot have near at the level quorum" $name) }}
     {{- else if and $pool.refill (eq ($pool.level | default $level) "quorum") }}
     {{- fail (printf "pools.%s cannot have refill at the level quorum" $name) }}
+    {{- else if and $pool.regions (eq ($pool.level | default $level) "quorum") }}
+    {{- fail (printf "pools.%s cannot have regions at the level quorum: two regions could grant the same lock" $name) }}
+    {{- else if and $pool.regions (not $.Values.region) }}
+    {{- fail (printf "pools.%s.regions needs region, the name of this cluster" $name) }}
+    {{- else if and $pool.lag (ne (toString $pool.regions) "deletes") }}
+    {{- fail (printf "pools.%s.lag goes with regions=deletes" $name) }}
+    {{- else if and $.Values.region (concat ($pool.users | default list) ($pool.readers | default list) | has "region") }}
+    {{- fail (printf "pools.%s names the user region, which is the login of the other regions" $name) }}
     {{- else if and $.Values.auth.enabled (concat ($pool.users | default list) ($pool.readers | default list) | has $.Values.auth.username) }}
     {{- fail (printf "pools.%s names auth.username, which needs all rights; put tenants into auth.tenantsSecret" $name) }}
     {{- end }}
@@ -32,7 +40,7 @@ data:
     {{- $_ := set $owners . $name }}
     {{- $line = append $line (print "prefix=" .) }}
     {{- end }}
-    {{- range $option := list "level" "reserve" "max" "near" "refill" "users" "readers" }}
+    {{- range $option := list "level" "reserve" "max" "near" "refill" "regions" "lag" "users" "readers" }}
     {{- with get $pool $option }}{{ $line = append $line (print $option "=" (join "," .)) }}{{ end }}
     {{- end }}
     {{- if toString $pool.reserve | hasSuffix "%" }}
