@@ -1,5 +1,6 @@
 #include "settings/settings.h"
 #include "types/cluster.h"
+#include "types/region.h"
 
 #define MUTUAL (GUARD_TLS | GUARD_CERTS)
 
@@ -97,6 +98,11 @@ settings_guards(const struct settings *s)
     }
     if (is_unix && (s->net.unix_mode & 7) == 0 && !settings_http_of(s).is_on) {
         waived |= GUARD_LOGIN | MUTUAL; /* the socket's mode chooses the clients */
+    }
+    /* A gateway for the other regions protects itself, but sets no rule for this region. */
+    if (strcmp(s->auth.tenant, REGION_LOGIN) == 0) {
+        waived |= has;
+        has = 0;
     }
     return (uint8_t)(GUARD_KNOWN | has | GUARD_WAIVED(waived));
 }

@@ -43,6 +43,9 @@ def node_with_optional_logins_is_more_open():
             with c.gateway("-Y", USERS):
                 shows(first, "than a gateway", login="n0")
             shows(first, "that has stopped")
+            with c.gateway("-Y", USERS, "--tenant=region", "--node-id=front"):
+                assert poll(lambda: "front" in str(first.stats(b"gateways")))
+                tap.is_(lacking(first), {}, "but not than a gateway for other regions")
             tap.is_(second.ask(b"config set require_login=yes\r\n"), b"OK\r\n", "a live change")
             shows(first, "than another node", login="n0")
             first.ask(b"config set require_login=yes\r\n")

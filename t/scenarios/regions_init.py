@@ -115,6 +115,9 @@ def regions_are_added_and_removed():
         session_travels(w, b"s:2", "us", "eu", "ap")
         login_is_limited(w.login("ap", "region", front), "a gateway")
         tap.is_(w.login("ap", "admin", front), None, "the gateway has no other login")
+        findings = w.login("ap", "admin").stats(b"findings")
+        tap.is_([key for key, value in findings.items() if key.endswith(":gateway")
+                 and value == "yes"], [], "and causes no finding", str(findings))
 
         old = (w.top / "eu/node/region.password").read_text().strip()
         for name in "eu", "us":

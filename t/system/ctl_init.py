@@ -144,7 +144,8 @@ def regions_exchange_only_their_peer_files():
                and made["us/node/ca.pem"] in made["cache/node/region-ca.pem"], "eu knows us")
         for secret, want in (
             (made["cache/ca.key"], {"cache/ca.key"}),
-            (re.search(r"\S{43}=", made["cache/node/cluster.keys"])[0], {"cache/node/cluster.keys"}),
+            (re.search(r"\S{43}=", made["cache/node/cluster.keys"])[0],
+             {"cache/node/cluster.keys"}),
             (made["cache/node/region.password"].strip(),
              {f"{folder}/{name}" for folder in ("cache", "us")
               for name in ("peer", "node/users", "node/region.password")}),

@@ -10,6 +10,7 @@
 #include "settings/write_level.h"
 #include "store/store_pools.h"
 #include "types/member_level.h"
+#include "types/region.h"
 
 #include <stdio.h>
 
@@ -71,7 +72,9 @@ logins_check(struct finding_list *l, const struct node *n)
     bool is_closed = strncmp(t->names, LOGIN_NAMES_CLOSED, strlen(LOGIN_NAMES_CLOSED)) == 0;
     bool is_open = !is_closed && forced.len == 0;
 
-    finding_list_add_if(l, FINDING_operators_missing, is_closed && t->operators == NULL);
+    /* A gateway for the other regions has no operator's login. */
+    finding_list_add_if(l, FINDING_operators_missing,
+                        is_closed && t->operators == NULL && !slice_is(forced, REGION_LOGIN));
     if (is_open && auth_users(n->auth) == NULL) {
         finding_list_add(l, FINDING_login_unrestricted, 0, "of any other SASL user");
     }
