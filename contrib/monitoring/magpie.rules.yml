@@ -68,6 +68,14 @@ groups:
         annotations:
           summary: "The link from {{ $labels.instance }} to {{ $labels.peer }} works only through a third node"
           description: "Commands work, but take longer. Between nodes, the cluster is not in sync. Check TCP on the cluster port between the two."
+      - alert: MagpieRegionOutOfSync
+        # A region is in sync only if all nodes are.
+        expr: min by (cluster, namespace, job, service, app, region) (magpie_region_in_sync) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} is not in sync with region {{ $labels.region }}"
+          description: "Both regions serve, but may return values that the other has replaced or deleted. magpiectl regions names the cause."
       - alert: MagpieNodeSlow
         # Each of its peers reports it. A node that relapses is healthy for some seconds at a time.
         expr: >

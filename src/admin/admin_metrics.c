@@ -196,16 +196,19 @@ put_slow_nodes(struct prom *p, struct slice rows)
 
 /* -- computed statistics ----------------------------------------------------------------------- */
 
-/* True if the row's name is the key, in which "N:" stands for a slab class, "POOL:" for a pool. */
+/* True if the row's name is the key. In that, "N:" stands for a slab class, and "POOL:" and
+ * "REGION:" for a name. */
 static bool
 key_matches(const char *key, struct slice name, struct slice *ret_class)
 {
     const char *mark = strstr(key, "N:");
     size_t at = mark ? (size_t)(mark - key) : 0, end = at;
 
-    if (strncmp(key, "POOL:", 5) == 0 && name.len > strlen(key + 4)) {
-        *ret_class = slice_of(name.ptr, name.len - strlen(key + 4));
-        return slice_is(slice_from(name, ret_class->len), key + 4);
+    if (strncmp(key, "POOL:", 5) == 0 || strncmp(key, "REGION:", 7) == 0) {
+        const char *tail = strchr(key, ':');
+
+        *ret_class = slice_of(name.ptr, name.len > strlen(tail) ? name.len - strlen(tail) : 0);
+        return ret_class->len > 0 && slice_is(slice_from(name, ret_class->len), tail);
     }
     if (!mark || name.len < at || memcmp(name.ptr, key, at) != 0) {
         return !mark && slice_is(name, key);
@@ -218,8 +221,8 @@ key_matches(const char *key, struct slice name, struct slice *ret_class)
 }
 
 /*
- * Writes a sample, unless the value is unknown. The label value "N" or "POOL" becomes class_id.
- * "NAME" becomes the key's value, and the sample is then 1.
+ * Writes a sample, unless the value is unknown. The label value "N", "POOL" or "REGION" becomes
+ * class_id. "NAME" becomes the key's value, and the sample is then 1.
  */
 static void
 put_export(struct prom *p, const char *metric, struct slice class_id, struct slice value)
@@ -227,6 +230,7 @@ put_export(struct prom *p, const char *metric, struct slice class_id, struct sli
     const char *by_class = strstr(metric, "\"N\"}"), *by_name = strstr(metric, "\"NAME\"}");
     const char *quote = by_class ? by_class : by_name ? by_name : strstr(metric, "\"POOL\"}");
 
+    quote = quote ? quote : strstr(metric, "\"REGION\"}");
     if (!by_name) {
         value = slice_is(value, "yes") ? SLICE("1") : slice_is(value, "no") ? SLICE("0") : value;
     }
@@ -495,6 +499,27 @@ put_pools(struct prom *p, struct call *c, struct slice cluster)
 }
 
 static void
+put_regions(struct prom *p, struct call *c)
+{
+    struct buf rows = { 0 };
+    struct listed_member m;
+
+    admin_ask_optional(c, "stats regions", &rows);
+    if (stat_rows_number(slice_of_buf(&rows), "regions") > 0) {
+        put_exports(p, "stats regions", slice_of_buf(&rows));
+        family(p, "region_state");
+    }
+    for (struct slice rest = slice_of_buf(&rows); member_list_next(&rest, &m);) {
+        add_text(p, "magpie_region_state{region=\"");
+        add_label_value(p, m.id);
+        add_text(p, "\",state=\"");
+        add_label_value(p, m.state);
+        add_text(p, "\"} 1\n");
+    }
+    buf_free(&rows);
+}
+
+static void
 put_finding(struct prom *p, const struct finding *f, const char *self)
 {
     const char *of = f->count > 0 ? f->nodes : self;
@@ -587,6 +612,7 @@ admin_metrics(struct call *c)
         put_prefixes(&p, c);
         put_findings(&p, c);
         put_pools(&p, c, slice_of_buf(&cluster));
+        put_regions(&p, c);
         if (p.open) {
             add_text(&p, "# EOF\n");
         }

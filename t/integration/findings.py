@@ -24,6 +24,7 @@ from certs import Authority  # noqa: E402
 from changes import set_all, succeed  # noqa: E402
 from cluster import CTL, Cluster, Node, free_ports, poll  # noqa: E402
 from machines import Machines, records, write  # noqa: E402
+from regions import POOLS, Regions  # noqa: E402
 from server import PROGRAM  # noqa: E402
 from verdicts import HTTP, check, repeating, shows, status  # noqa: E402
 from web import ask  # noqa: E402
@@ -567,13 +568,54 @@ def changes():
         shows(node, gone="leaving")
 
 
+def other_regions():
+    with Regions("eu", "us", memory_limit="64m", **NAMED) as r:
+        node = r["eu"].node(0)
+        r.cut("eu", "us")
+        shows(node, "region_unreachable", gone="region_behind")
+        write(node, records(b"session:" + b"k" * 200, 10000, b"v"))
+        shows(node, "region_behind")
+        r.heal()
+        r.set_pools("us", POOLS.replace("lag=1s", "lag=2s"))
+        shows(node, "region_refused", gone="region_unreachable")
+        r.set_pools("us", POOLS)
+        shows(node, gone="region_refused region_behind")
+        r["eu"].add(regions=None)
+        shows(node, "region_unknown")
+        shows(r["eu"].node(1), "regions_unset")
+        succeed(r["eu"].node(1), "config", "set", "regions=" + r.others("eu"))
+        shows(node, gone="region_unknown regions_unset")
+
+
+def regions_half_set_up():
+    pools = path("local prefix=local:\n")
+    with Cluster(1, pools_file=pools, region="eu", regions="us=notls:127.0.0.1:%d" % free_ports(1)[0],
+                 **NAMED) as c:
+        shows(c.node(0), "regions_unused")
+        users = path("ops:pw\n")
+        with c.gateway(HTTP, "-Y", users):  # the node reports for it
+            pools.write_text(POOLS)
+            shows(c.node(0), "region_login_missing", gone="regions_unused")
+            users.write_text("ops:pw\nregion:pw\n")
+            shows(c.node(0), gone="region_login_missing")
+
+
+def long_comparison():
+    """A comparison of deletes waits for the lag."""
+    with Regions("eu", "us", wait=False, pools="default regions=deletes lag=5m\n", **NAMED) as r:
+        shows(r["eu"].node(0), "region_comparing", seconds=180)
+        for name in r.names:
+            r.set_pools(name, POOLS)
+        shows(r["eu"].node(0), gone="region_comparing")
+
+
 if __name__ == "__main__":
     if verdicts.run([slow_node, flash, tenants, broken_link, quorum, deaths, links_and_clocks,
                      logins, changes, seeds, memory_and_connections, encryption, pools_and_prefixes,
                      disk, gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit,
                      sole_seed, run_without_a_marker, authorities, suspicion, narrowed_tenant,
                      rotation, early_start, small_witness, reserves_that_cannot_grow, overload,
-                     stampede],
+                     stampede, other_regions, regions_half_set_up, long_comparison],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")

@@ -52,6 +52,7 @@ def says(*args, stdin=None):
 def names_are_there(port):
     """No alert and no panel is about something that no node tells."""
     told = set(re.findall(r"^(?:# TYPE )?(magpie_\w+)", fetch(port, "/metrics").decode(), re.M))
+    told.add("magpie_region_in_sync")  # only with regions; t/integration/rules.py tries it
     for name in ("magpie.rules.yml", "grafana.json"):
         with open(os.path.join(FILES, name)) as file:
             used = set(re.findall(r"\bmagpie_\w+", file.read()))

@@ -30,6 +30,7 @@ from certs import Authority  # noqa: E402
 from cluster import AGREE, CTL, Cluster, free_ports  # noqa: E402
 from kube import SHORT_GO_RUN  # noqa: E402
 from machines import Machines  # noqa: E402
+from regions import Regions  # noqa: E402
 from server import SANITIZED, Server, program_exists, wait_until  # noqa: E402
 from web import ask  # noqa: E402
 
@@ -202,6 +203,16 @@ def link(relays=False):
         faults = wait_until(lambda: {name: 1 for name in link_faults(scrape(c.node(0)))
                                      if ("relayed" in name) == relays}, AGREE)
         return [(before, {**before, **(faults or {})})]
+
+
+def region_cut_off():
+    """Another region does not answer."""
+    with Regions("eu", "us", http="127.0.0.1:0") as r:
+        node, name = r["eu"].node(0), 'magpie_region_in_sync{region="us"}'
+        before = scrape_when(node, name)
+        r.cut("eu", "us")
+        wait_until(lambda: scrape(node)[name] == 0, AGREE)
+        return [(before, {**before, name: scrape(node)[name]})]
 
 
 def slow_node():
@@ -471,6 +482,7 @@ CONDITIONS = [
     ("most members are dead", minority, "NoMajority MemberDead"),
     ("a link is down", link, "LinkFails"),
     ("a link is relayed", lambda: link(relays=True), "LinkRelayed"),
+    ("a region is cut off", region_cut_off, "RegionOutOfSync"),
     ("a node is slow", slow_node, "NodeSlow"),
     ("replicas are too few", quorum, "RefusesQuorumKeys"),
     ("a node is cut off", views, "ViewsDiffer"),

@@ -15,15 +15,17 @@ import tap  # noqa: E402
 import values  # noqa: E402
 import web  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from regions import Regions  # noqa: E402
 from server import Server, program_exists, wait_until  # noqa: E402
 
 PLACEHOLDERS = {"ID": "[0-9a-f]{16}", "N": r"\d+", "COMMAND": r"\w+", "BOUND": '[^"]+',
                 "NAME": '[^"]+', "VERSION": r"[\d.]+", "CAUSE": r"\w+", "POOL": r"[\w.]+",
                 "LEVEL": r"\w+", "SUBJECT": ".*", "NAMES": '[^"]+', "ALERT": r"[\w ]*",
+                "REGION": r"[\w.-]+", "STATE": r"\w+",
                 "KIND": "(get|store|delete|arith|touch|other|forwarded)"}
 GROUPS = ("", "cluster", "ring", "peers", "persist", "latency", "hotkeys", "items", "slabs",
           "sizes", "conns", "settings", "node", "history", "compression", "flash", "prefixes",
-          "clients", "slow", "sizing", "apps", "totals", "pools", "extstore")
+          "clients", "slow", "sizing", "apps", "totals", "pools", "regions", "extstore")
 NEED_TLS = {"ssl_new_sessions", "ssl_handshake_errors", "ssl_proto_errors",
             "time_since_server_cert_refresh"}
 NEED_FAULT = {  # t/integration/findings.py
@@ -113,6 +115,13 @@ def collect_survival() -> str:
         return wait_until(measured)
 
 
+def collect_regions(shown):
+    """Adds the keys of a node that is in sync with another region.  Returns its metrics."""
+    with Regions("eu", "us", http="127.0.0.1:0") as r, r["eu"].conn() as conn:
+        shown["regions"] |= set(conn.stats(b"regions"))
+        return web.ask(r["eu"].node(0), "GET", "/metrics")[2].decode()
+
+
 def page_matches_running_nodes():
     """A node with optional features on, a cluster node, one with flash, one that compresses."""
     shown = {group: set() for group in GROUPS}
@@ -130,7 +139,7 @@ def page_matches_running_nodes():
             shown["conns"] |= set(conn.stats(b"conns"))
         metrics = web.ask(cluster.node(0), "GET", "/metrics")[2].decode()
     more = collect_compressed(shown)
-    metrics += collect_survival() + collect_flash(shown) + (more or "")
+    metrics += collect_survival() + collect_flash(shown) + collect_regions(shown) + (more or "")
     absent = NEED_TLS | NEED_GATEWAY_OR_DELAY | NEED_FAULT | (set() if more else NEED_ZSTD)
     text = page("statistics.md")
     sections = dict(part.split("\n", 1) for part in text.split("\n## "))

@@ -15,6 +15,7 @@ import { isFull, ratesOf } from "./rates.js";
 import { Ring } from "./ring.js";
 import { Sampler } from "./sample.js";
 import { Pools } from "./pools.js";
+import { Regions } from "./regions.js";
 import { Usage } from "./usage.js";
 import { findingsOf, tell } from "./verdict.js";
 
@@ -27,6 +28,7 @@ const ring = new Ring(byId("ring"));
 const gateways = new Gateways();
 const usage = new Usage();
 const pools = new Pools();
+const regions = new Regions();
 const lists = new Lists();
 const events = new Events();
 
@@ -66,6 +68,7 @@ function show(view) {
     gateways.show(view);
     usage.show(view);
     pools.show(view);
+    regions.show(view);
     lists.show(view);
     events.show(view);
 }

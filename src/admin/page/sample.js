@@ -22,6 +22,7 @@ const SLOW = [
     ["flash", "flash"],
 ];
 const SLOW_EVERY = 3;
+const REGIONS_LEVEL = 5; // CAN_REGIONS in member_level.h
 const USAGE_EVERY = 5000; // ms at least; each node surveys its items for the answer
 
 // Each list is kept with the one of two looks before: over one second the moments at which nodes
@@ -48,6 +49,7 @@ export class Sampler {
     #sizing = null;
     #usage = null;
     #pools = null;
+    #regions = []; // the answers of the nodes; none is kept, since it might say "in sync"
     #usageDue = 0;
 
     // Looks at the whole cluster once.  Throws if the node that serves the page does not answer.
@@ -71,7 +73,11 @@ export class Sampler {
             this.#history.take(await this.#list(`history&since=${since}`), since);
         }
         if (isSlow) {
-            [this.#sizing] = await Promise.all([this.#own("sizing"), this.#lookAtGateways()]);
+            [this.#sizing, this.#regions] = await Promise.all([
+                this.#own("sizing"),
+                this.#listRegions(cluster),
+                this.#lookAtGateways(),
+            ]);
         }
         if (performance.now() >= this.#usageDue) {
             this.#lookAtUsage();
@@ -85,6 +91,7 @@ export class Sampler {
             sizing: this.#sizing,
             usage: this.#usage,
             pools: this.#pools,
+            regions: this.#regions,
             history: this.#history,
             nodes: [...this.#nodes.values()],
             superseded: cluster.members.filter((member) => member.superseded),
@@ -117,6 +124,13 @@ export class Sampler {
         return Promise.all(
             newer.map(({ node }) => ask(`stats?of=apps&node=${node}`).catch(() => ({ node }))),
         );
+    }
+
+    // An older node counts this request as an error, so it is asked only if pools travel.
+    async #listRegions(cluster) {
+        const travels = this.#pools?.pools.some(({ options }) => /(^| )regions=/.test(options));
+        const areNew = cluster.members.every((member) => member.protocol_level >= REGIONS_LEVEL);
+        return travels || areNew ? this.#list("regions") : [];
     }
 
     async #lookAtOwnGateway() {

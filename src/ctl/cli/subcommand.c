@@ -35,7 +35,7 @@ const struct subcommand_option_row subcommand_options[] = {
     { "every", 0, "SECONDS", SUBCOMMAND_EVERY, AT(every), "refresh interval (1)" },
     { "count", 0, "N", SUBCOMMAND_COUNT, AT(count), "exit after N updates" },
     { "wait", 0, "SECONDS", SUBCOMMAND_WAIT, AT(wait),
-      "maximum wait for sync-status (0), or for each step of a key rotation (60)" },
+      "maximum wait for sync-status and regions (0), or for each step of a key rotation (60)" },
     { "limit", 0, "N", SUBCOMMAND_LIMIT, AT(limit), "list at most N keys; 0: all (100)" },
     { "rate", 0, "BYTES", SUBCOMMAND_RATE, AT(rate),
       "bytes per second; 0: no limit (0; warm-from and takeover: 64m)" },

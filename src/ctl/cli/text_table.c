@@ -159,7 +159,7 @@ word_colour(const char *word)
         { "silent", "red" },     { "stopped", "red" },    { "unreachable", "red" },
         { "serving", "green" },  { "voting", "green" },   { "stopping", "yellow" },
         { "slow", "yellow" },    { "catching up", "yellow" }, { "not answering", "yellow" },
-        { "demoted", "yellow" },
+        { "demoted", "yellow" }, { "in sync", "green" },  { "behind", "yellow" },
     };
 
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {

@@ -14,7 +14,7 @@ cmd_completion_words(enum subcommand_words kind)
     case WORDS_STATS:
         return "settings items slabs sizes conns detail reset cluster ring peers hints persist "
                "latency hotkeys node compression gateways flash extstore prefixes clients slow "
-               "apps sizing local totals pools";
+               "apps sizing local totals pools regions";
     case WORDS_LOGS:
         return "sysevents connevents fetchers mutations evictions deletions rawcmds";
     case WORDS_SHELLS:

@@ -16,7 +16,7 @@
 static const char commands[] =
     "stats,stats node,stats findings,stats settings all,stats cluster,stats ring,stats peers,"
     "stats gateways,stats metrics,stats latency,stats apps,stats pools,stats persist,stats flash,"
-    "stats compression,stats sizing,stats slabs,stats items,stats history";
+    "stats compression,stats sizing,stats slabs,stats items,stats history,stats regions";
 
 static bool
 row_is_private(struct slice name)

@@ -33,6 +33,7 @@ err_t cmd_cluster_ring(struct subcommand_call *c, enum subcommand_exit *ret, str
 err_t cmd_cluster_where(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_explain_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_pools_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+err_t cmd_regions_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_gateways_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 
 /* Reads the rows of "stats cluster". Leaves *ret empty if the server is not in a cluster. */

@@ -5,6 +5,7 @@
 #include "settings/login_names.h"
 #include "settings/pools_file.h"
 #include "settings/pools_warning.h"
+#include "types/region.h"
 
 bool
 pools_check_recognizes(struct slice text)
@@ -89,6 +90,9 @@ logins_check(struct pools_check *c, const struct pools *p, const struct settings
                 "%.*s", FINDING_LIST_ARG(user));
         }
     }
+    finding_list_add_if(l, FINDING_region_login_missing,
+                        p->has_regions && settings_require_login(s) &&
+                            !user_exists(c, SLICE(REGION_LOGIN)));
     while (login_names_take_listed(&listed, &named)) {
         if (!user_exists(c, named.name)) {
             finding_list_add(l, FINDING_operator_unknown, 0, "%.*s", FINDING_LIST_ARG(named.name));

@@ -11,6 +11,7 @@
 #include "node/core/overload_log.h"
 #include "node/peer/link_gateway.h"
 #include "node/stats/refused_tenants.h"
+#include "node/stats/region_findings.h"
 #include "node/stats/setup_findings.h"
 #include "node/stats/stats.h"
 
@@ -240,6 +241,7 @@ findings_decide(struct worker *w, char name[CLUSTER_NAME_MAX])
         server_rules_apply(&l, list);
         counters_check(&l, w, list[SERVER_LIST_NODE]);
         setup_findings_add(&l, w, n->findings->first_limit);
+        region_findings_add(&l, w);
         finding_list_add_if(&l, FINDING_joining, v == NULL && settings_has_cluster(n->settings));
         for (unsigned id = 0; id < FINDINGS; id++) {
             finding_list_add_if(&l, (enum finding_id)id, n->findings->is_set[id]);

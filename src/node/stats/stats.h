@@ -106,6 +106,9 @@ void stats_apps_emit(struct stats_sink *s);
 void stats_pools_emit(struct stats_sink *s);
 /* The rows of "stats regions". */
 void stats_regions_emit(struct stats_sink *s);
+/* As regions_rows(), but follows the setting regions: a region without a row is unknown. */
+struct regions_row;
+unsigned stats_regions_rows(struct node *n, struct regions_row *ret);
 /* The rows of "stats gateways". */
 void stats_gateways_emit(struct stats_sink *s);
 
