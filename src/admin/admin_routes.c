@@ -124,8 +124,9 @@ const struct admin_route admin_routes[] = {
       .help = "Returns the output of \"stats\".",
       .query = { { "of",
                    "apps, clients, cluster, compression, conns, flash, gateways, history, hotkeys, "
-                   "items, latency, local, metrics, peers, persist, pools, prefixes, regions, ring, "
-                   "settings, sizes, sizing, slabs, slow or totals; default: general statistics." },
+                   "items, latency, local, metrics, peers, persist, pools, prefixes, regions, "
+                   "ring, settings, sizes, sizing, slabs, slow or totals; "
+                   "default: general statistics." },
                  { "node", "A node's name or ID, or all." },
                  { "since", "With of=history: omits what precedes this Unix time." } } },
     { .method = "GET",

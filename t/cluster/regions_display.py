@@ -50,7 +50,7 @@ def wait_through_a_gateway_covers_earlier_writes():
         tap.is_(findings(node), [], "there is no finding")
         text = node.ctl("pools")[1]
         tap.ok("regions=writes" in text and "regions=deletes lag=1s" in text, "pools", text)
-        r["eu"].node(1).ctl("config", "set", "regions=")
+        r["eu"].node(1).once(b"config set regions=\r\n")
         code, text = gateway.ctl("regions")
         tap.ok(code == 1 and "lacks it in the setting regions" in text, "a node without regions",
                text)

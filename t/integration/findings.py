@@ -589,8 +589,8 @@ def other_regions():
 
 def regions_half_set_up():
     pools = path("local prefix=local:\n")
-    with Cluster(1, pools_file=pools, region="eu", regions="us=notls:127.0.0.1:%d" % free_ports(1)[0],
-                 **NAMED) as c:
+    with Cluster(1, pools_file=pools, region="eu",
+                 regions="us=notls:127.0.0.1:%d" % free_ports(1)[0], **NAMED) as c:
         shows(c.node(0), "regions_unused")
         users = path("ops:pw\n")
         with c.gateway(HTTP, "-Y", users):  # the node reports for it

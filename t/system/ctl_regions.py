@@ -44,7 +44,8 @@ def ctl(members, *words, last=None):
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         servers.append(server)
         rows = {"client": "127.0.0.1:%d" % server.server_address[1], "name": f"n{index}",
-                "state": "alive", "place": "up", **(last or {} if index == len(members) - 1 else {})}
+                "state": "alive", "place": "up"}
+        rows.update(last if last and index == len(members) - 1 else {})
         cluster.update({f"{index}:{key}": value for key, value in rows.items()})
     done = subprocess.run([CTL, "-s", cluster["0:client"], "regions", *words], text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
@@ -93,7 +94,8 @@ def wait_compares_with_the_first_clock_of_each_member():
         ("passed, but not in sync", [[says(), says(state="behind", synced_until=2000)]], 1),
         ("a late one has not passed the highest",
          [[ahead, says(synced_until=5001)], [None, says(synced_until=4999)]], 1),
-        ("a late one has", [[ahead, says(synced_until=5001)], [None, says(9000, synced_until=5001)]], 0),
+        ("a late one has",
+         [[ahead, says(synced_until=5001)], [None, says(9000, synced_until=5001)]], 0),
     ):
         tap.is_(ctl(members, "--wait", "1" if code else "60")[0], code, reason)
 
