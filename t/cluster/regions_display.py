@@ -54,6 +54,8 @@ def wait_through_a_gateway_covers_earlier_writes():
         code, text = gateway.ctl("regions")
         tap.ok(code == 1 and "lacks it in the setting regions" in text, "a node without regions",
                text)
+        r["eu"].node(1).ctl("config", "set", "regions=" + r.others("eu"))
+        tap.is_(gateway.ctl("regions", "--wait", str(int(AGREE)))[0], 0, "and with them again")
 
 
 def unreachable_region_is_a_finding_and_blocks_no_rollout():
