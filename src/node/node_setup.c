@@ -225,7 +225,8 @@ node_init_usage(struct node *n)
     n->refills = refill_table_new();
     n->regions = regions_new();
     return n->apps && n->findings && n->stats_survey && n->prefix_traffic && n->slow_history &&
-           n->stampedes && n->refills && n->regions && (n->near || !settings_is_gateway(n->settings));
+           n->stampedes && n->refills && n->regions &&
+           (n->near || !settings_is_gateway(n->settings));
 }
 
 struct node *

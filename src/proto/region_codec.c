@@ -12,8 +12,9 @@
 #define LINE_BYTES     1024u
 #define STATUS_NUMBERS 10u
 #define RECORD_NUMBERS 7u
+#define REPORT_NUMBERS (REGION_CODEC_REPORT - 2) /* bytes; the flags and `unsent` follow */
 
-_Static_assert(offsetof(struct region_report, is_quiet) == REGION_CODEC_REPORT - 1,
+_Static_assert(offsetof(struct region_report, is_quiet) == REPORT_NUMBERS,
                "a report begins with its numbers, which travel as they are in memory");
 
 static char *
@@ -210,8 +211,9 @@ region_codec_read_reply(struct slice *in, struct region_reply *ret)
 void
 region_codec_write_report(const struct region_report *r, char out[REGION_CODEC_REPORT])
 {
-    memcpy(out, r, REGION_CODEC_REPORT - 1);
-    out[REGION_CODEC_REPORT - 1] = (char)((r->is_quiet ? 1 : 0) | (r->is_closed ? 2 : 0));
+    memcpy(out, r, REPORT_NUMBERS);
+    out[REPORT_NUMBERS] = (char)((r->is_quiet ? 1 : 0) | (r->is_closed ? 2 : 0));
+    out[REPORT_NUMBERS + 1] = (char)r->unsent;
 }
 
 bool
@@ -220,8 +222,9 @@ region_codec_read_report(struct slice in, struct region_report *ret)
     if (in.len < REGION_CODEC_REPORT) {
         return false;
     }
-    memcpy(ret, in.ptr, REGION_CODEC_REPORT - 1);
-    ret->is_quiet = (in.ptr[REGION_CODEC_REPORT - 1] & 1) != 0;
-    ret->is_closed = (in.ptr[REGION_CODEC_REPORT - 1] & 2) != 0;
+    memcpy(ret, in.ptr, REPORT_NUMBERS);
+    ret->is_quiet = (in.ptr[REPORT_NUMBERS] & 1) != 0;
+    ret->is_closed = (in.ptr[REPORT_NUMBERS] & 2) != 0;
+    ret->unsent = (uint8_t)in.ptr[REPORT_NUMBERS + 1];
     return (ret->gap | ret->lost_until | ret->mark | ret->since) <= RECORD_VERSION_MAX;
 }

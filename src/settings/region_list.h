@@ -8,7 +8,7 @@
 #include "types/region.h"
 
 #define REGION_LIST_ADDRESS_MAX 271u /* bytes */
-#define REGION_LIST_NEEDS_CLUSTER \
+#define REGION_LIST_NEEDS_CLUSTER                                                                  \
     "needs a cluster, because a standalone node remembers no deletes; set join, or cluster=yes"
 
 struct region_list_entry {

@@ -25,7 +25,8 @@ struct region_report {
     uint64_t sent[REGIONS_MAX]; /* that region has its changes up to here, or a gap; 0: unknown */
     uint64_t checked[REGIONS_MAX]; /* it has compared with that region after all gaps up to here */
     bool is_quiet;                 /* it moves no records within its cluster */
-    bool is_closed;                /* it stops, and all regions have all its changes */
+    bool is_closed;                /* it stops, and all regions have all its changes, */
+    uint8_t unsent;                /* ... except those with a bit here, which do not answer */
 };
 
 /* What a region answers another one: the lowest or latest values of its members. */

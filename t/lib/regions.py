@@ -32,7 +32,7 @@ class Balancer:
         self.port = free_ports(1)[0]
         self.bytes = self.turn = 0
         self.is_cut = False
-        self.tasks = set()
+        self.tasks, self.writers = set(), set()
         self.server = self._call(asyncio.start_server(self._serve, "127.0.0.1", self.port))
 
     def _call(self, coroutine):
@@ -70,13 +70,17 @@ class Balancer:
         except (OSError, ZeroDivisionError):
             writer.close()
         else:
+            self.writers |= {writer, far[1]}
             await asyncio.gather(self._carry(reader, far[1]), self._carry(far[0], writer))
+            self.writers -= {writer, far[1]}
         self.tasks.discard(asyncio.current_task())
 
     async def _close(self):
         self.server.close()
-        for task in self.tasks:
-            task.cancel()
+        self.is_cut = False
+        for writer in self.writers:
+            writer.transport.abort()
+        await asyncio.gather(*self.tasks)
 
     def close(self):
         self._call(self._close())

@@ -107,6 +107,24 @@ def full_queue_is_repaired():
         check(r, "after the cut")
 
 
+def restarts_during_a_cut_cost_the_other_regions_nothing():
+    with Regions("eu", "us", "ap", nodes=2) as r:
+        fill(r)
+        r.cut("us")
+        tap.ok(says(r, "eu", "us", "unreachable", ""), "the cut shows")
+        change(r["eu"])
+        gaps = r.gaps(["ap"])
+        for index in range(2):
+            r["eu"].leave(index)
+            r["eu"].restart(index)
+            r["eu"].agree()
+            r["eu"].rest()
+        tap.ok(r.sync("eu", "ap"), "the other two regions are in sync")
+        tap.is_(r.gaps(["ap"]), gaps, "without a comparison")
+        r.heal()
+        check(r, "after the cut")
+
+
 def crash_with_unsent_changes_is_repaired():
     with Regions("eu", "us", "ap", nodes=3) as r:
         fill(r)
@@ -281,7 +299,8 @@ if __name__ == "__main__":
     program_exists()
     certs.program_exists()
     tap.run([cut_and_rolling_restart_need_no_comparison, stop_hands_its_repeats_over,
-             full_queue_is_repaired, crash_with_unsent_changes_is_repaired,
+             full_queue_is_repaired, restarts_during_a_cut_cost_the_other_regions_nothing,
+             crash_with_unsent_changes_is_repaired,
              third_region_repairs_what_an_empty_one_has_lost, files_bring_lost_changes_back,
              values_come_from_flash, value_that_does_not_fit_removes_the_older_one,
              delayed_flush_travels, regions_and_pools_are_added_and_removed,

@@ -349,7 +349,9 @@ changes_join(const struct subcommand_call *c, struct buf *ret, bool wanted[SETTI
                 e = err_set(d, ERR_DENIED, "%s needs a restart", setting_table[id].name);
             }
         }
-        if (!e && !(sign && value[0] == '\0' && wanted[SETTING_write_levels])) {
+        bool is_list = wanted[SETTING_write_levels] || wanted[SETTING_regions];
+
+        if (!e && !(sign && value[0] == '\0' && is_list)) {
             e = server_request_check(value, "a value", d);
         }
         if (!e && !buf_printf(ret, " %.*s=%s", (int)strcspn(word, "="), word, value)) {

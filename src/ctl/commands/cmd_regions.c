@@ -4,7 +4,7 @@
  * Each node knows only its own part, so this file asks all that hold keys, and shows the worst.
  * A node without an answer makes the state unknown.
  *
- * Tested in t/cluster/regions_display.py and t/system/ctl_regions.py.
+ * Tested in t/scenarios/regions_display.py and t/system/ctl_regions.py.
  */
 #include "ctl/cli/interrupt.h"
 #include "ctl/cli/member_poll.h"

@@ -281,8 +281,13 @@ marks_publish(struct region_agent *a)
     struct region_status status = { .name = "" };
     bool is_idle = a->repeat_bytes == 0 && m->debt == REGION_OWES_NOTHING;
 
+    m->own.unsent = 0;
     for (unsigned i = 0; i < a->in.count; i++) {
-        is_idle &= region_link_queued(&a->link[i]) == 0 && !a->link[i].is_full;
+        bool has_rest = region_link_queued(&a->link[i]) > 0 || a->link[i].is_full;
+        bool is_down = i != 0 && !region_link_is_up(&a->link[i]);
+
+        is_idle &= !has_rest || is_down;
+        m->own.unsent |= (uint8_t)((has_rest && is_down) << i);
         row[i] = region_rows_make(m, &a->in, i, &a->compare[i]);
         status = i == 0 ? region_marks_status(m, &a->in) : status;
     }

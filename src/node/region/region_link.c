@@ -430,7 +430,7 @@ region_link_receive(struct region_link *l)
 {
     side_step(l, &l->side[REGION_THERE]);
     side_step(l, &l->side[REGION_HERE]);
-    if (l->is_full && region_link_queued(l) == 0) {
+    if (l->is_full && region_link_is_up(l) && region_link_queued(l) == 0) {
         /* Not earlier, or a dead region would make the others compare all the time. */
         l->is_full = false;
         l->has_lost = true;

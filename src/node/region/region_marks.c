@@ -103,6 +103,11 @@ members_sum(struct region_marks *m, const struct region_marks_input *in)
     for (size_t i = 0; i < shared->members.len / sizeof *table; i++) {
         struct regions_member *member = &table[i];
 
+        /* The gap waits until that region is back, so that restarts cost the others nothing. */
+        for (unsigned r = 1; member_has_closed(m, member) && r < in->count; r++) {
+            in->link[r].is_full |= (member->report.unsent >> r & 1) != 0;
+        }
+        member->report.unsent = 0;
         if (member->is_known && !member->is_out) {
             m->live++;
             m->lacking = member->report.digest != sum.digest ? member->id : m->lacking;
@@ -150,7 +155,7 @@ node_is_quiet(const struct region_marks_input *in)
 /* -- gaps -------------------------------------------------------------------------------------- */
 
 /* Without a running member that knows of a gap, no process has seen how the last runs ended. A node
- * whose files are older than the last gap may have changes in them that the gap has lost. */
+ * with files from before the last gap may have changes in them that the gap has lost. */
 static void
 marks_begin(struct region_marks *m, const struct region_marks_input *in,
             const struct region_report *others)

@@ -276,7 +276,8 @@ item_rank(const struct exec_ctx *x, struct store_txn *t)
 
     if (x->acks.level > (enum write_level)SETTINGS_LIVE(n->settings->cluster.write_level) &&
         reads < PREFERRED_READS &&
-        (x->acks.origin != EXEC_OF_REGION || worker_level_of(x->worker, t->key) != WRITE_LEVEL_ONE)) {
+        (x->acks.origin != EXEC_OF_REGION ||
+         worker_level_of(x->worker, t->key) != WRITE_LEVEL_ONE)) {
         reads = PREFERRED_READS;
     }
     if (reads > 0) {

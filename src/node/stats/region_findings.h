@@ -2,7 +2,7 @@
  * region_findings.h - reports other regions that are not in sync, and settings that let no change
  * travel.
  *
- * None of this affects readiness. Tested in t/cluster/regions_display.py and
+ * None of this affects readiness. Tested in t/scenarios/regions_display.py and
  * t/integration/findings.py.
  */
 #pragma once

@@ -1,7 +1,7 @@
 /*
  * stats_regions.c - answers "stats regions".
  *
- * Tested in t/cluster/regions.py and t/cluster/regions_display.py.
+ * Tested in t/cluster/regions.py and t/scenarios/regions_display.py.
  */
 #include "node/core/regions.h"
 #include "node/stats/stats.h"

@@ -6,14 +6,15 @@
 
 Test(walk_codec, step_is_read_as_written_unless_it_is_cut_or_lacks_its_prefix)
 {
-    struct walk_step step = { WALK_APPLY, true, 7, 8, 9, 10, SLICE("p"), false, { 0 }, true };
+    struct walk_step step = { WALK_APPLY, true, 7, 8, 9, 10, SLICE("p"), false, { 0 }, true, true };
     struct walk_step read;
     char out[WALK_CODEC_STEP_MAX];
     size_t len = walk_codec_write_step(&step, out);
 
     cr_assert(walk_codec_read_step(slice_of(out, len), &read));
     cr_expect(read.action == WALK_APPLY && read.is_dry_run && read.wanted == 7 && read.ring == 8 &&
-              read.cursor == 9 && read.version == 10 && slice_is(read.text, "p") && read.may_raise);
+              read.cursor == 9 && read.version == 10 && slice_is(read.text, "p") && read.may_raise &&
+              read.is_of_region);
     while (len-- > 0) {
         cr_expect(!walk_codec_read_step(slice_of(out, len), &read), "%zu bytes", len);
     }
