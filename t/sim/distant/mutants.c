@@ -1,0 +1,184 @@
+#include "mutants.h"
+#include "checker.h"
+#include "cluster/view.h"
+#include "node/command/exec_impl.h"
+#include "node/region/region_link.h"
+#include "proto/region_codec.h"
+#include "store/store_replication.h"
+
+
+
+enum mutant mutant_current;
+
+const char *
+mutant_word(enum mutant m)
+{
+    static const char *const word[MUTANTS] = { "none",      "uncompared", "noteless",
+                                               "copyless",  "paired",     "unchecked",
+                                               "absent",    "evicted",    "untouched",
+                                               "unflushed", "unrepeated", "only-abroad" };
+
+    return word[m];
+}
+
+/* -- witnesses --------------------------------------------------------------------------------- */
+
+static void
+record_show(const struct store *s, const struct store_record *r, bool is_origin)
+{
+    const struct machine *m = globe_machine_of(s);
+
+    if (m != NULL) {
+        checker_on_record(m, r, is_origin);
+    }
+}
+
+__typeof__(store_merge) __real_store_merge, __wrap_store_merge;
+
+enum store_merged
+__wrap_store_merge(struct store_ctx *c, struct store_record *r)
+{
+    struct store_record seen = *r;
+    enum store_merged end = __real_store_merge(c, r);
+
+    if (end != STORE_FUTURE) {
+        record_show(store_of(c), &seen, false);
+    }
+    return end;
+}
+
+__typeof__(store_merge_lock) __real_store_merge_lock, __wrap_store_merge_lock;
+
+enum store_merged
+__wrap_store_merge_lock(struct store_ctx *c, struct store_record *r, struct store_txn *t)
+{
+    struct store_record seen = *r;
+    enum store_merged end = __real_store_merge_lock(c, r, t);
+
+    if (end != STORE_FUTURE) {
+        record_show(store_of(c), &seen, false);
+    }
+    return end;
+}
+
+__typeof__(exec_region) __real_exec_region, __wrap_exec_region;
+
+void
+__wrap_exec_region(struct exec_ctx *x, const struct command *c, struct reply *r)
+{
+    __real_exec_region(x, c, r);
+    if (c->meta.mode == REGION_VERB_DELETE) {
+        checker_on_arrival(globe_machine_of(x->worker->node->store), c->key);
+    }
+}
+
+/* -- the stream -------------------------------------------------------------------------------- */
+
+__typeof__(regions_queue_limit) __real_regions_queue_limit, __wrap_regions_queue_limit;
+
+size_t
+__wrap_regions_queue_limit(const struct node *n)
+{
+    return globe.queue_limit != 0 ? globe.queue_limit : __real_regions_queue_limit(n);
+}
+
+__typeof__(regions_queue_change) __real_regions_queue_change, __wrap_regions_queue_change;
+
+void
+__wrap_regions_queue_change(struct worker *w, const struct store_record *r)
+{
+    record_show(w->node->store, r, true);
+    if (!(mutant_current == MUTANT_ABSENT && r->only_over) &&
+        !(mutant_current == MUTANT_UNTOUCHED && r->touches != 0)) {
+        __real_regions_queue_change(w, r);
+    }
+}
+
+__typeof__(regions_queue_deletion) __real_regions_queue_deletion, __wrap_regions_queue_deletion;
+
+void
+__wrap_regions_queue_deletion(struct worker *w, struct slice prefix, uint64_t version)
+{
+    if (mutant_current != MUTANT_UNFLUSHED) {
+        __real_regions_queue_deletion(w, prefix, version);
+    }
+}
+
+__typeof__(regions_queue) __real_regions_queue, __wrap_regions_queue;
+
+void
+__wrap_regions_queue(struct worker *w, struct region_entry e, struct slice key)
+{
+    if (mutant_current != MUTANT_UNCHECKED || e.step != REGION_STEP_JUDGE) {
+        __real_regions_queue(w, e, key);
+    }
+}
+
+__typeof__(region_codec_write_command) __real_region_codec_write_command, __wrap_region_codec_write_command;
+
+bool
+__wrap_region_codec_write_command(struct buf *out, enum region_verb verb, const struct record *r,
+                                  uint64_t as_of)
+{
+    const struct call *c = checker_last_change(r->key);
+    struct record sent = *r;
+
+    if (mutant_current == MUTANT_EVICTED && verb == REGION_VERB_ERASE && c != NULL &&
+        c->verb == CALL_SET && c->version == r->version) {
+        sent.version = 1;
+    }
+    return __real_region_codec_write_command(out, verb, &sent, as_of);
+}
+
+__typeof__(region_link_queue) __real_region_link_queue, __wrap_region_link_queue;
+
+void
+__wrap_region_link_queue(struct region_link *l, const struct region_entry *e, const char *key,
+                         size_t limit)
+{
+    const struct call *c = checker_last_change(slice_of(key, e->key_len));
+    bool is_own = c != NULL && c->region == globe_machine_of(l->context->node->store)->region;
+
+    if (e->step != REGION_STEP_AGAIN ||
+        !(mutant_current == MUTANT_UNREPEATED || (mutant_current == MUTANT_ONLY_ABROAD && is_own))) {
+        __real_region_link_queue(l, e, key, limit);
+    }
+}
+
+/* -- comparisons ------------------------------------------------------------------------------- */
+
+static bool
+pair_is_bystander(const struct region_link *l)
+{
+    const struct region *own = globe_machine_of(l->context->node->store)->region;
+    const struct region *other = &globe.region[l->region.name[1] - '0'];
+
+    EACH_REGION(r) {
+        if (r->troubled_at != INT64_MAX) {
+            return own->troubled_at == INT64_MAX && other->troubled_at == INT64_MAX;
+        }
+    }
+    return false;
+}
+
+__typeof__(region_link_list) __real_region_link_list, __wrap_region_link_list;
+
+bool
+__wrap_region_link_list(struct region_link *l, const struct region_entry *e, const char *name)
+{
+    const struct view *v = atomic_load(&l->context->node->view);
+    struct slice key = slice_of(name, e->key_len);
+
+    return mutant_current == MUTANT_UNCOMPARED ||
+           (mutant_current == MUTANT_COPYLESS && view_primary(v, key, store_hash(key)) != v->self) ||
+           (mutant_current == MUTANT_PAIRED && pair_is_bystander(l)) ||
+           __real_region_link_list(l, e, name);
+}
+
+__typeof__(store_judge_absent) __real_store_judge_absent, __wrap_store_judge_absent;
+
+enum store_merged
+__wrap_store_judge_absent(struct store *s, const struct store_record *r)
+{
+    return mutant_current == MUTANT_NOTELESS ? STORE_MISSING : __real_store_judge_absent(s, r);
+}

@@ -1,0 +1,26 @@
+/*
+ * mutants.h - plants the shortcuts that the checker must catch, by wrapping functions at link time.
+ *
+ * The same wrappers tell the checker which versions a node sees.
+ */
+#pragma once
+
+enum mutant {
+    MUTANT_NONE,
+    MUTANT_UNCOMPARED,  /* a comparison lists nothing */
+    MUTANT_NOTELESS,    /* it ignores the notes on removals */
+    MUTANT_COPYLESS,    /* it lists only a primary's records */
+    MUTANT_PAIRED,      /* only a region that has had a fault takes part */
+    MUTANT_UNCHECKED,   /* a record from before a gap is not checked with third regions */
+    MUTANT_ABSENT,      /* deletes of absent keys are not sent */
+    MUTANT_EVICTED,     /* evicted writes are not sent */
+    MUTANT_UNTOUCHED,   /* touches are not sent */
+    MUTANT_UNFLUSHED,   /* flushes are not sent */
+    MUTANT_UNREPEATED,  /* deletes are not repeated */
+    MUTANT_ONLY_ABROAD, /* ... in the region of their client */
+    MUTANTS,
+};
+
+extern enum mutant mutant_current;
+
+const char *mutant_word(enum mutant m);

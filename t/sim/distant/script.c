@@ -1,0 +1,384 @@
+#include "script.h"
+#include "clients.h"
+#include "cluster/view.h"
+#include "node/stats/sync_verdict.h"
+
+#define STEP      MSEC(100)
+#define SYNC_MAX  SECONDS(100)
+#define LONG_WAIT SECONDS(85) /* longer than a store tells removals apart by itself */
+
+enum fault {
+    FAULT_NONE,
+    FAULT_CRASH,
+    FAULT_POWER,
+    FAULT_STOP,
+    FAULT_DRAIN, /* the spare machine joins afterwards */
+    FAULT_JOIN,  /* and another one drains */
+    FAULT_OUTAGE, /* all nodes crash */
+    FAULT_SPLIT,
+    FAULT_PAUSE,
+    FAULTS,
+};
+
+static struct trouble {
+    enum fault fault;
+    struct machine *victim; /* NULL: all of `down` */
+    unsigned down;          /* the machines of an outage */
+} troubles[GLOBE_REGIONS];
+
+static struct region *
+region_any(void)
+{
+    return &globe.region[globe_random(globe.count)];
+}
+
+static void
+clients_run(unsigned calls, usec_t pause_max)
+{
+    while (calls-- > 0) {
+        clients_act(region_any());
+        globe_run(globe_random((unsigned)pause_max));
+    }
+}
+
+/* -- faults within a region -------------------------------------------------------------------- */
+
+static bool
+region_is_in_sync(struct region *r)
+{
+    unsigned running = 0;
+
+    EACH_MACHINE(m, r) {
+        struct host *h = &m->host;
+        const struct view *v = h->running ? atomic_load(&h->node->view) : NULL;
+
+        if (h->running && (v == NULL || h->leaving || !view_is_serving(v) ||
+                           !sync_verdict_of(h->node, v, host_now(h), NULL).is_in_sync)) {
+            return false;
+        }
+        EACH_MACHINE(o, r) {
+            if (h->running && o->host.running && !machine_sees(m, o)) {
+                return false;
+            }
+        }
+        running += h->running;
+    }
+    return running > 0 && troubles[r->index].fault == FAULT_NONE;
+}
+
+static void
+split_set(struct region *r, unsigned victim, bool is_split)
+{
+    for (unsigned i = 0; i <= SITE_GATEWAY; i++) {
+        r->paths.path[i][victim].blocks = r->paths.path[victim][i].blocks = is_split && i != victim;
+    }
+}
+
+/* Starts a machine that has never run, if there is one. */
+static bool
+spare_start(struct region *r)
+{
+    EACH_MACHINE(m, r) {
+        if (m->host.runs == 0) {
+            host_start(&m->host);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void
+fault_begin(struct region *r, enum fault fault)
+{
+    struct trouble *t = &troubles[r->index];
+    struct machine *m = region_any_node(r);
+    bool needs_spare = fault == FAULT_DRAIN || fault == FAULT_JOIN;
+
+    if (!region_is_in_sync(r) || (needs_spare && r->machine[GLOBE_MACHINES - 1].host.runs > 0) ||
+        (r->nodes == 1 && (fault == FAULT_DRAIN || fault == FAULT_SPLIT))) {
+        return;
+    }
+    r->troubled_at = globe.world.now;
+    for (unsigned i = globe.kind == GLOBE_EMPTIED ? 0 : globe_random(20); i > 0; i--) {
+        clients_act(r); /* these are under way, or unsent */
+        globe_run(globe_random(1000));
+    }
+    sim_trace(&globe.world, "r%u: fault %d of node %u", r->index, fault, m->host.index);
+    *t = (struct trouble){ fault, m, 0 };
+    if (fault == FAULT_CRASH || fault == FAULT_POWER) {
+        host_crash(&m->host, fault == FAULT_POWER);
+    } else if (fault == FAULT_STOP || fault == FAULT_DRAIN) {
+        host_leave(&m->host, fault == FAULT_DRAIN);
+    } else if (fault == FAULT_JOIN) {
+        sim_need(spare_start(r));
+    } else if (fault == FAULT_SPLIT) {
+        split_set(r, m->host.index, true);
+    } else if (fault == FAULT_PAUSE) {
+        host_stop(&m->host, true);
+    }
+    EACH_MACHINE(each, r) {
+        if (fault == FAULT_OUTAGE && each->host.running) {
+            t->down |= each->bit;
+            host_crash(&each->host, false);
+        }
+    }
+}
+
+static void
+machines_return(struct region *r, unsigned which)
+{
+    bool is_empty = globe.kind == GLOBE_EMPTIED || (globe.kind == GLOBE_WILD && !globe_random(3));
+
+    sim_trace(&globe.world, "r%u: machines %03x return%s", r->index, which, is_empty ? " empty" : "");
+    EACH_MACHINE(m, r) {
+        if ((which & m->bit) && is_empty) {
+            machine_wipe(m);
+        }
+        if (which & m->bit) {
+            host_start(&m->host);
+            globe_run(MSEC(20));
+        }
+    }
+}
+
+static void
+fault_end(struct region *r)
+{
+    struct trouble *t = &troubles[r->index];
+    enum fault fault = t->fault;
+
+    while (fault != FAULT_NONE && t->victim->host.running && t->victim->host.leaving) {
+        if (globe.world.now - t->victim->host.leaving_at > SECONDS(140)) {
+            sim_fail(&globe.world, "a stop in r%u does not end", r->index);
+        }
+        clients_run(1, 2 * STEP);
+    }
+    t->fault = FAULT_NONE;
+    if (fault == FAULT_CRASH || fault == FAULT_POWER || fault == FAULT_STOP) {
+        machines_return(r, t->victim->bit);
+    } else if (fault == FAULT_OUTAGE) {
+        machines_return(r, t->down);
+    } else if (fault == FAULT_DRAIN) {
+        sim_need(spare_start(r));
+    } else if (fault == FAULT_JOIN) {
+        r->nodes++;
+    } else if (fault == FAULT_SPLIT) {
+        sim_trace(&globe.world, "r%u: the split heals", r->index);
+        split_set(r, t->victim->host.index, false);
+    } else if (fault == FAULT_PAUSE) {
+        sim_trace(&globe.world, "r%u: the pause ends", r->index);
+        host_stop(&t->victim->host, false);
+    }
+}
+
+/* -- getting in sync --------------------------------------------------------------------------- */
+
+static bool
+all_are_in_sync(usec_t past)
+{
+    unsigned listed = 0;
+
+    EACH_REGION(r) {
+        if (troubles[r->index].fault == FAULT_NONE && !region_is_in_sync(r)) {
+            return false;
+        }
+        listed += r->is_listed;
+    }
+    return listed < 2 || checker_synced_until() > past;
+}
+
+static void
+sync_await(usec_t past)
+{
+    usec_t until = globe.world.now + SYNC_MAX;
+
+    while (!all_are_in_sync(past)) {
+        if (globe.world.now > until) {
+            checker_print_rows();
+            EACH_REGION(r) {
+                sim_trace(&globe.world, "r%u: in sync within: %d", r->index, region_is_in_sync(r));
+            }
+            sim_fail(&globe.world, "the regions do not get in sync");
+        }
+        globe_run(STEP);
+    }
+}
+
+/* Ends the faults, and reads all keys as soon as the regions say that they are in sync.
+ * keeps_dead: a crashed node may stay away, and return later. */
+static void
+regions_settle(bool keeps_dead)
+{
+    EACH_REGION(r) {
+        enum fault fault = troubles[r->index].fault;
+
+        if (!keeps_dead || r->nodes == 1 || (fault != FAULT_CRASH && fault != FAULT_POWER)) {
+            fault_end(r);
+        }
+        EACH_REGION(to) {
+            globe_cut(r, to, false);
+        }
+    }
+    sync_await(globe.world.now + MSEC(20));
+    sim_trace(&globe.world, "the regions are in sync");
+    clients_audit();
+    sync_await(globe.world.now + GLOBE_LAG + 2 * STEP);
+    clients_audit();
+    EACH_REGION(r) {
+        if (r->troubled_at != INT64_MAX && region_is_in_sync(r)) {
+            r->troubled_at = INT64_MAX;
+            r->calm_since = globe.world.now;
+        }
+    }
+}
+
+/* -- runs -------------------------------------------------------------------------------------- */
+
+static void
+cut_toggle(void)
+{
+    struct region *a = region_any();
+    struct region *b = &globe.region[(a->index + 1 + globe_random(globe.count - 1)) % globe.count];
+    bool is_cut = b->paths.path[SITE_FOREIGN + a->index][0].blocks == 0;
+
+    globe_cut(a, b, is_cut);
+    if (globe_random(4) != 0) {
+        globe_cut(b, a, is_cut);
+    }
+}
+
+/* The regions get the change one after the other. */
+static void
+setup_change(void)
+{
+    struct region *last = &globe.region[globe.count - 1];
+    bool is_of_pools = last->is_listed && globe_random(2) == 0;
+
+    last->is_listed ^= !is_of_pools;
+    EACH_REGION(r) {
+        r->shares_x ^= is_of_pools;
+        globe_configure(r);
+        clients_run(globe_random(10), MSEC(100));
+    }
+}
+
+static void
+wild_step(void)
+{
+    static const enum fault faults[] = { FAULT_CRASH, FAULT_CRASH,  FAULT_CRASH,  FAULT_POWER,
+                                         FAULT_STOP,  FAULT_STOP,   FAULT_DRAIN,  FAULT_JOIN,
+                                         FAULT_SPLIT, FAULT_OUTAGE, FAULT_OUTAGE, FAULT_PAUSE };
+    struct region *r = region_any();
+    unsigned dice = globe_random(100);
+
+    if (dice < 30) {
+        cut_toggle();
+    } else if (dice < 65 && troubles[r->index].fault != FAULT_NONE) {
+        fault_end(r);
+    } else if (dice < 65) {
+        fault_begin(r, faults[globe_random(sizeof faults / sizeof *faults)]);
+    } else if (dice < 75) {
+        clients_flush(r);
+    } else if (dice < 85) {
+        clients_flood(r);
+    } else if (dice < 87) {
+        globe_run(LONG_WAIT);
+    } else if (dice < 91 || !globe.region[globe.count - 1].is_listed) {
+        setup_change();
+    } else {
+        globe_run(globe_random(SECONDS(12)));
+    }
+}
+
+static uint64_t
+comparisons_of(struct machine *m)
+{
+    struct regions_row row[REGIONS_MAX];
+    uint64_t sum = 0;
+
+    for (unsigned i = m->host.running ? regions_rows(m->host.node, row) : 0; i-- > 0;) {
+        sum += row[i].gaps;
+    }
+    return sum;
+}
+
+/* Restarts a node while all regions are connected, or cuts them. No node may compare. */
+static void
+gentle_round(void)
+{
+    uint64_t before[GLOBE_REGIONS][GLOBE_MACHINES];
+    struct region *victim = region_any();
+    bool restarts = victim->nodes > 1 && globe_random(3) != 0;
+
+    EACH_REGION(r) {
+        EACH_MACHINE(m, r) {
+            before[r->index][m->host.index] = comparisons_of(m);
+        }
+    }
+    if (restarts) {
+        fault_begin(victim, FAULT_STOP);
+    }
+    if (troubles[victim->index].fault != FAULT_NONE) {
+        before[victim->index][troubles[victim->index].victim->host.index] = 0;
+    }
+    for (unsigned i = 0; i < 3; i++) {
+        if (!restarts) {
+            cut_toggle();
+        }
+        if (globe_random(10) == 0) {
+            clients_flush(region_any());
+        }
+        clients_run(40, MSEC(60));
+        globe_run(globe_random(20) == 0 ? LONG_WAIT : 0);
+    }
+    regions_settle(false);
+    EACH_REGION(r) {
+        EACH_MACHINE(m, r) {
+            if (comparisons_of(m) > before[r->index][m->host.index]) {
+                sim_fail(&globe.world, "node %u of r%u compares without a gap", m->host.index,
+                         r->index);
+            }
+        }
+    }
+}
+
+static void
+emptied_round(void)
+{
+    struct region *r = region_any();
+
+    fault_begin(r, FAULT_OUTAGE);
+    clients_run(globe_random(60), MSEC(100));
+    globe_run(globe_random(8) == 0 ? LONG_WAIT : 0);
+    fault_end(r);
+    clients_run(globe_random(60), MSEC(100));
+    regions_settle(false);
+}
+
+static void
+wild_round(bool is_last)
+{
+    for (unsigned steps = 2 + globe_random(7); steps > 0; steps--) {
+        wild_step();
+        clients_run(globe_random(40), globe_random(2) == 0 ? MSEC(10) : MSEC(100));
+    }
+    regions_settle(!is_last && globe_random(2) == 0);
+}
+
+void
+script_play(void)
+{
+    checker_start();
+    regions_settle(false);
+    clients_run(300, MSEC(2));
+    sync_await(globe.world.now + MSEC(20));
+    for (unsigned round = 0; round < 3; round++) {
+        if (globe.kind == GLOBE_GENTLE) {
+            gentle_round();
+        } else if (globe.kind == GLOBE_EMPTIED) {
+            emptied_round();
+        } else {
+            wild_round(round == 2);
+        }
+    }
+}

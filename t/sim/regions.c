@@ -1,0 +1,167 @@
+/*
+ * regions.c - checks the promise of the regions on two or three whole simulated clusters.
+ *
+ * distant/checker.h has the rules, and distant/script.c the faults.
+ *
+ * usage: regions [--seed N] [--seeds N] [--mutant NAME] [--trace]
+ *
+ * Without arguments it runs some seeds and those that have exposed bugs. With LONG_RUN (effort.h)
+ * it runs more, and the mutants. Each of several seeds runs in a process of its own, so that all
+ * failing ones are listed.
+ */
+#include "distant/checker.h"
+#include "distant/mutants.h"
+#include "distant/script.h"
+#include "effort.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define MUTANT_SEEDS   400u /* at most */
+#define JUDGED_PERCENT 50u  /* of the reads of a batch at least, which were made in sync */
+
+struct options {
+    uint64_t seed, seeds;
+    bool traces;
+};
+
+/* In shared memory. */
+static struct totals {
+    uint64_t seeds, passed, reads, judged, exact;
+} *sum;
+
+static void
+seed_run(uint64_t seed, bool traces)
+{
+    static char repeat[96];
+
+    snprintf(repeat, sizeof repeat, "t/sim/regions --seed %" PRIu64 "%s%s", seed,
+             mutant_current != MUTANT_NONE ? " --mutant " : "",
+             mutant_current != MUTANT_NONE ? mutant_word(mutant_current) : "");
+    sim_clock_init(&globe.world, seed);
+    globe.world.repeat = repeat;
+    globe.world.trace = traces;
+    globe_start(seed);
+    script_play();
+    checker_count(&sum->reads, &sum->judged, &sum->exact);
+    sum->passed++;
+}
+
+/* Runs a seed in a new process. Returns true if it passes. */
+static bool
+seed_passes(uint64_t seed, bool is_quiet)
+{
+    int status = 0;
+    pid_t child = fflush(NULL) == 0 ? fork() : -1;
+
+    if (child == 0) {
+        sim_need(!is_quiet ||
+                 (freopen("/dev/null", "w", stdout) && freopen("/dev/null", "w", stderr)));
+        seed_run(seed, false);
+        _exit(fflush(NULL) != 0);
+    }
+    sim_need(child > 0 && waitpid(child, &status, 0) == child);
+    if (WIFSIGNALED(status)) {
+        fprintf(stderr, "regions: seed %" PRIu64 " ends by signal %d\n", seed, WTERMSIG(status));
+    }
+    sum->seeds++;
+    return status == 0;
+}
+
+static void
+known_seeds_run(void)
+{
+    static const struct {
+        unsigned seed;
+        const char *bug;
+    } rows[] = {
+        { 1, "none" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        if (!seed_passes(rows[i].seed, false)) {
+            fprintf(stderr, "regions: that seed once showed that %s\n", rows[i].bug);
+        }
+    }
+}
+
+/* Begins with a seed that has exposed the mutant, and searches on if it no longer does. */
+static bool
+mutant_is_found(enum mutant m)
+{
+    static const unsigned known[MUTANTS] = { 0 };
+    uint64_t seed = known[m];
+
+    mutant_current = m;
+    while (seed < known[m] + MUTANT_SEEDS && seed_passes(seed, true)) {
+        seed++;
+    }
+    bool is_found = seed < known[m] + MUTANT_SEEDS;
+
+    printf("regions: mutant %s %s seed %" PRIu64 "\n", mutant_word(m),
+           is_found ? "fails" : "passes up to", seed);
+    return is_found;
+}
+
+static struct options
+options_parse(int argc, char **argv)
+{
+    struct options o = { .seed = 1, .seeds = argc > 1 ? 1 : effort(16, 200) };
+
+    for (int i = 1; i < argc; i++) {
+        const char *name = argv[i], *value = i + 1 < argc ? argv[i + 1] : "";
+        unsigned mutant = 0;
+
+        while (mutant < MUTANTS && strcmp(value, mutant_word((enum mutant)mutant)) != 0) {
+            mutant++;
+        }
+        if (strcmp(name, "--trace") == 0) {
+            o.traces = true;
+            continue;
+        }
+        if (strcmp(name, "--seed") == 0 || strcmp(name, "--seeds") == 0) {
+            *(name[6] == 's' ? &o.seeds : &o.seed) = strtoull(value, NULL, 10);
+        } else if (strcmp(name, "--mutant") == 0 && mutant < MUTANTS) {
+            mutant_current = (enum mutant)mutant;
+        } else {
+            fprintf(stderr, "regions: unknown option or value: %s %s\n", name, value);
+            exit(2);
+        }
+        i++;
+    }
+    return o;
+}
+
+int
+main(int argc, char **argv)
+{
+    struct options o = options_parse(argc, argv);
+
+    sum = mmap(NULL, sizeof *sum, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    sim_need(sum != MAP_FAILED);
+    if (o.seeds == 1) { /* in this process, for a debugger */
+        seed_run(o.seed, o.traces);
+        return 0;
+    }
+    for (uint64_t seed = o.seed; seed < o.seed + o.seeds; seed++) {
+        (void)seed_passes(seed, false);
+    }
+    if (argc == 1) {
+        known_seeds_run();
+    }
+    printf("regions: %" PRIu64 " seeds, %" PRIu64 " failed; %" PRIu64 " reads, %" PRIu64
+           " of them in sync; %" PRIu64 " had to find their key\n",
+           sum->seeds, sum->seeds - sum->passed, sum->reads, sum->judged, sum->exact);
+    if (sum->judged * 100 < sum->reads * JUDGED_PERCENT) {
+        printf("regions: less than %u %% in sync, so the checks say too little\n", JUDGED_PERCENT);
+        return 1;
+    }
+    bool is_right = sum->passed == sum->seeds;
+
+    for (unsigned m = MUTANT_NONE + 1; argc == 1 && is_right && m < effort(0, MUTANTS); m++) {
+        is_right = mutant_is_found((enum mutant)m);
+    }
+    return !is_right;
+}
