@@ -1,4 +1,5 @@
 #include "node/region/region_agent.h"
+#include "base/num.h"
 #include "cluster/isolation.h"
 #include "node/region/region_compare.h"
 #include "node/region/region_rows.h"
@@ -9,7 +10,6 @@
 #define DRAIN_EVERY (5 * USEC_PER_MSEC) /* so that changes travel in batches */
 #define DRAIN_IDLE  (25 * USEC_PER_MSEC)
 #define MARKS_EVERY (50 * USEC_PER_MSEC)
-#define MARK_MARGIN (2 * USEC_PER_SEC) /* from the version of a change until it is queued */
 
 struct region_agent {
     struct store_ctx *ctx;
@@ -220,7 +220,11 @@ entry_route(struct region_agent *a, struct region_entry e, const char *key)
 {
     bool stays = e.step == REGION_STEP_AGAIN || e.step == REGION_STEP_WALK;
 
-    e.stamp = e.step == REGION_STEP_JUDGE && e.stamp != 0 ? e.stamp : a->in.clock - 1;
+    /* A check holds the mark at its sender's. With the as_of, marks would lower each other forever. */
+    e.stamp = e.step == REGION_STEP_JUDGE && e.stamp != 0
+                  ? store_version_of_time(store_time_of(num_min_u64(e.stamp, a->in.clock)) + REGION_MARK_MARGIN)
+                  : UINT64_MAX;
+    e.stamp = num_min_u64(e.stamp, a->in.clock - 1);
     for (unsigned i = 1; !stays && i < a->in.count; i++) {
         region_link_queue(&a->link[i], &e, key, link_limit(a));
     }
@@ -330,7 +334,7 @@ region_agent_step(struct region_agent *a, const struct view *v, usec_t now)
     if (marks_are_due && a->in.count > 0 && region_marks_step(&a->marks, &a->in)) {
         comparisons_cancel(a);
     }
-    a->context.as_of = store_version_of_time(store_time_of(a->marks.own.mark) - MARK_MARGIN);
+    a->context.mark = a->marks.own.mark;
     for (unsigned i = 0; a->marks.has_begun && i < a->in.count; i++) {
         has_more |= region_compare_step(&a->compare[i], &a->marks, &a->in, i, a->ctx);
         region_link_send(&a->link[i]);

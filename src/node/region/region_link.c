@@ -107,10 +107,10 @@ static uint64_t
 job_as_of(const struct region_link *l, const struct region_job *j, struct slice key)
 {
     const struct pool *pool = regions_pool_of(settings_pools(l->context->node->settings), key);
-    uint64_t as_of = j->kind == REGION_JOB_CHECK ? j->entry.stamp : l->context->as_of;
+    uint64_t mark = j->kind == REGION_JOB_CHECK ? j->entry.stamp : l->context->mark;
 
-    return pool != NULL && pool->lag > 0 ? store_version_of_time(store_time_of(as_of) - pool->lag)
-                                         : as_of;
+    return store_version_of_time(store_time_of(mark) - REGION_MARK_MARGIN -
+                                 (pool != NULL ? pool->lag : 0));
 }
 
 /* r: the record of a STORE or a KEEP, or else NULL. */
@@ -181,6 +181,8 @@ status_accept(struct region_link *l, const struct region_status *s)
     l->trouble = REGION_UNKNOWN;
     l->status_at = now;
     l->received_until = s->sent > ahead ? s->sent - ahead : l->received_until;
+    l->clock_behind =
+        store_time_of(l->asked_clock) - store_time_of(num_min_u64(s->clock, l->asked_clock));
     l->round_trip = now - l->asked_at;
     if (l->round_trip_min == 0 || l->round_trip < l->round_trip_min) {
         l->round_trip_min = l->round_trip;

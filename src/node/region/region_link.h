@@ -12,6 +12,9 @@
 #include "node/region/region_conn.h"
 #include "settings/region_list.h"
 
+/* From the version of a change until it is queued. An as_of is a mark less this. */
+#define REGION_MARK_MARGIN (2 * USEC_PER_SEC)
+
 enum region_side { REGION_HERE, REGION_THERE, REGION_SIDES };
 
 enum region_job_kind {
@@ -32,7 +35,7 @@ struct region_link_context {
     const char *name; /* of the own region */
     usec_t now;
     uint64_t clock; /* now, as a version */
-    uint64_t as_of;
+    uint64_t mark;
     uint64_t conn_numbers;
 };
 
@@ -67,6 +70,7 @@ struct region_link {
     uint64_t asked_clock;
     uint64_t received_until; /* status.sent, but not ahead by this node's clock; 0: unknown */
     usec_t round_trip, round_trip_min;
+    usec_t clock_behind;       /* the region's clock, by that status; 0: it is not */
     enum region_state trouble; /* why there is no later status */
     char reason[REGIONS_REASON_MAX];
 };

@@ -658,6 +658,7 @@ host_init_gateway(struct host *h, const struct host *beside, unsigned number,
     h->options = beside->options;
     h->seeds = beside->seeds;
     h->offset_max = beside->offset_max;
+    h->offset_base = beside->offset_base;
     h->drift = beside->drift;
     h->keys = beside->keys;
 }
@@ -817,6 +818,7 @@ host_start(struct host *h)
     assert(!h->running);
     h->runs++;
     h->offset = (usec_t)rng_below(&h->rng, 2 * (uint64_t)h->offset_max + 1) - h->offset_max;
+    h->offset += h->offset_base;
     h->running = true;
     h->leaving = h->has_left = false;
     h->able_at = h->up_at = h->started_at = h->world->now;

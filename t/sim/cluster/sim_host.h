@@ -91,6 +91,7 @@ struct host {
     unsigned gateway_number;
     struct gateway *gateway;    /* in place of control */
     usec_t offset_max; /* largest clock offset, either way; drawn at each start */
+    usec_t offset_base; /* added to it */
     usec_t offset;
     double drift;    /* clock drift, as a fraction */
     usec_t slowness; /* largest delay of a loop iteration */

@@ -1,6 +1,8 @@
 #include "agent_driver.h"
 #include "cluster/view.h"
+#include "node/region/region_marks.h"
 #include "settings/region_list.h"
+#include "store/store_replication.h"
 #include <stdio.h>
 
 #define BATCH_TIME MSEC(1)
@@ -135,4 +137,29 @@ agent_driver_stop(struct machine *m)
     }
     region_agent_free(m->agent);
     m->agent = NULL;
+}
+
+__typeof__(region_marks_step) __real_region_marks_step, __wrap_region_marks_step;
+
+/* Traces what decides about comparisons. */
+bool
+__wrap_region_marks_step(struct region_marks *marks, const struct region_marks_input *in)
+{
+    bool has_moved = __real_region_marks_step(marks, in);
+    struct machine *m = globe_machine_of(in->node->store);
+    char text[sizeof m->traced];
+
+    if (globe.world.trace) {
+        snprintf(text, sizeof text, "debt %d, gap %.3f, checked %d%d%d, quiet %d, closed %d",
+                 marks->debt,
+                 marks->own.gap ? (double)(store_time_of(marks->own.gap) - HOST_START) / 1e6 : 0,
+                 marks->checked[0] >= marks->own.gap, marks->checked[1] >= marks->own.gap,
+                 marks->checked[2] >= marks->own.gap, marks->all.is_quiet, marks->own.is_closed);
+        if (strcmp(text, m->traced) != 0) {
+            strcpy(m->traced, text);
+            sim_trace(&globe.world, "r%u node %u: %s, mark %.3f", m->region->index, m->host.index,
+                      text, (double)(store_time_of(marks->own.mark) - HOST_START) / 1e6);
+        }
+    }
+    return has_moved;
 }

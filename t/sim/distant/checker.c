@@ -71,6 +71,14 @@ call_covers(const struct call *c, unsigned key)
 
 /* -- what the nodes say ------------------------------------------------------------------------ */
 
+/* By the clock of its versions. */
+static usec_t
+machine_time_since(const struct machine *m, uint64_t version)
+{
+    return store_time_of(store_version_at(m->host.node->store, host_now(&m->host))) -
+           store_time_of(version);
+}
+
 static usec_t
 machine_synced_until(const struct machine *m, unsigned regions)
 {
@@ -78,7 +86,7 @@ machine_synced_until(const struct machine *m, unsigned regions)
     usec_t until = regions_rows(m->host.node, row) == regions ? globe.world.now : 0;
 
     for (unsigned i = 1; until > 0 && i < regions; i++) {
-        usec_t at = store_time_of(row[i].synced_until) - host_now(&m->host) + globe.world.now;
+        usec_t at = globe.world.now - machine_time_since(m, row[i].synced_until);
 
         until = row[i].state != REGION_IN_SYNC || at < 0 ? 0 : at < until ? at : until;
     }
@@ -112,7 +120,7 @@ checker_print_rows(void)
     EACH_REGION(r) {
         EACH_MACHINE(m, r) {
             for (unsigned i = m->host.running ? regions_rows(m->host.node, row) : 0; i-- > 1;) {
-                usec_t behind = host_now(&m->host) - store_time_of(row[i].synced_until);
+                usec_t behind = machine_time_since(m, row[i].synced_until);
 
                 printf("r%u node %u with %s: %s (%s), %.3f s behind, %u queued, %u comparisons\n",
                        r->index, m->host.index, row[i].name, region_state_name(row[i].state),

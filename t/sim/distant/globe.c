@@ -102,7 +102,8 @@ machine_init(struct region *r, unsigned index, unsigned workers)
     h->pools = r->pools;
     h->seeds = GLOBE_MACHINES;
     h->weight = 1;
-    h->offset_max = globe.skew / 2;
+    h->offset_max = globe.skew / 8;
+    h->offset_base = r->offset;
     h->has_disk = r->has_disks;
     h->disk_every = SECONDS(3);
     h->changes_settings = true;
@@ -273,6 +274,7 @@ globe_start(uint64_t seed)
               (int)(globe.skew / MSEC(1)), globe.queue_limit);
     EACH_REGION(r) {
         r->index = (unsigned)(r - globe.region);
+        r->offset = globe.skew * 3 / 8 * globe_random(3);
         r->nodes = 1 + globe_random(3);
         r->has_gateway = globe_random(4) == 0;
         r->has_disks = globe_random(2) == 0;

@@ -39,6 +39,7 @@ struct machine {
     struct region_agent *agent;
     struct machine_socket socket[REGION_AGENT_CONNS];
     struct timer step;
+    char traced[96];
 };
 
 struct region {
@@ -53,6 +54,7 @@ struct region {
     bool shares_x;      /* its pool x travels */
     usec_t troubled_at; /* by a fault of its own, until it is in sync again; else INT64_MAX */
     usec_t calm_since;
+    usec_t offset; /* of its clocks; each node has a smaller one too */
     const char *options[16];
     char name_option[16], list_option[96], pools[512];
 };

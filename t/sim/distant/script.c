@@ -370,6 +370,9 @@ script_play(void)
 {
     checker_start();
     regions_settle(false);
+    if (globe.kind == GLOBE_GENTLE) {
+        globe_run(SECONDS(10)); /* the first meeting is a gap, and max_clock_ahead extends it */
+    }
     clients_run(300, MSEC(2));
     sync_await(globe.world.now + MSEC(20));
     for (unsigned round = 0; round < 3; round++) {
