@@ -22,6 +22,9 @@
 #define MUTANT_SEEDS   400u /* at most */
 #define JUDGED_PERCENT 50u  /* of the reads of a batch at least, which were made in sync */
 
+/* These have exposed the mutants. The search goes on from there if one no longer does. */
+static const unsigned mutant_seeds[MUTANTS] = { 0 };
+
 struct options {
     uint64_t seed, seeds;
     bool traces;
@@ -87,18 +90,16 @@ known_seeds_run(void)
     }
 }
 
-/* Begins with a seed that has exposed the mutant, and searches on if it no longer does. */
 static bool
-mutant_is_found(enum mutant m)
+mutant_is_found(enum mutant m, uint64_t first, uint64_t count)
 {
-    static const unsigned known[MUTANTS] = { 0 };
-    uint64_t seed = known[m];
+    uint64_t seed = first;
 
     mutant_current = m;
-    while (seed < known[m] + MUTANT_SEEDS && seed_passes(seed, true)) {
+    while (seed < first + count && seed_passes(seed, true)) {
         seed++;
     }
-    bool is_found = seed < known[m] + MUTANT_SEEDS;
+    bool is_found = seed < first + count;
 
     printf("regions: mutant %s %s seed %" PRIu64 "\n", mutant_word(m),
            is_found ? "fails" : "passes up to", seed);
@@ -145,6 +146,9 @@ main(int argc, char **argv)
         seed_run(o.seed, o.traces);
         return 0;
     }
+    if (mutant_current != MUTANT_NONE) {
+        return !mutant_is_found(mutant_current, o.seed, o.seeds);
+    }
     for (uint64_t seed = o.seed; seed < o.seed + o.seeds; seed++) {
         (void)seed_passes(seed, false);
     }
@@ -161,7 +165,7 @@ main(int argc, char **argv)
     bool is_right = sum->passed == sum->seeds;
 
     for (unsigned m = MUTANT_NONE + 1; argc == 1 && is_right && m < effort(0, MUTANTS); m++) {
-        is_right = mutant_is_found((enum mutant)m);
+        is_right = mutant_is_found((enum mutant)m, mutant_seeds[m], MUTANT_SEEDS);
     }
     return !is_right;
 }

@@ -251,11 +251,11 @@ clients_flood(struct region *r)
 }
 
 void
-clients_audit(void)
+clients_audit(const char *pools)
 {
     EACH_REGION(r) {
         for (unsigned key = 0; key < KEYS; key++) {
-            if (key_name(key)[0] != 'q' || r->troubled_at == INT64_MAX) {
+            if (strchr(pools, key_name(key)[0]) != NULL) {
                 call_send((struct call){ .verb = CALL_GET, .region = r, .key = key });
             }
         }

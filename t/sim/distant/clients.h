@@ -13,5 +13,5 @@ void clients_flush(struct region *r);
 /* Writes and deletes keys that the checker does not know, so that others are evicted and the notes
  * on removals overflow. */
 void clients_flood(struct region *r);
-/* Reads all keys in all regions, and waits for the replies. */
-void clients_audit(void);
+/* Reads all keys of these KEY_POOLS in all regions, and waits for the replies. */
+void clients_audit(const char *pools);

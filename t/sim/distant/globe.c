@@ -303,7 +303,7 @@ globe_cut(const struct region *from, struct region *to, bool is_cut)
 {
     unsigned far = SITE_FOREIGN + from->index;
 
-    if (to->paths.path[far][0].blocks != is_cut) {
+    if (globe_is_cut(from, to) != is_cut) {
         sim_trace(&globe.world, "r%u to r%u: %s", from->index, to->index, is_cut ? "cut" : "healed");
     }
     for (unsigned i = 0; i < SITE_FOREIGN; i++) {

@@ -90,6 +90,12 @@ bool machine_sees(const struct machine *m, const struct machine *other);
 /* Empties the disk and the flash file of a machine that does not run. */
 void machine_wipe(struct machine *m);
 
+static inline bool
+globe_is_cut(const struct region *from, const struct region *to)
+{
+    return path_is_blocked(&to->paths, SITE_FOREIGN + from->index, 0);
+}
+
 static inline unsigned
 globe_random(unsigned below)
 {

@@ -3,6 +3,7 @@
 #include "cluster/view.h"
 #include "node/command/exec_impl.h"
 #include "node/region/region_link.h"
+#include "node/replication/replicate.h"
 #include "proto/region_codec.h"
 #include "store/store_replication.h"
 
@@ -82,13 +83,25 @@ __wrap_regions_queue_limit(const struct node *n)
     return globe.queue_limit != 0 ? globe.queue_limit : __real_regions_queue_limit(n);
 }
 
+static bool is_absent; /* the key of the change that is being replicated */
+
+__typeof__(replicate_delete) __real_replicate_delete, __wrap_replicate_delete;
+
+void
+__wrap_replicate_delete(struct exec_ctx *x, struct store_txn *t)
+{
+    is_absent = t->old == NULL;
+    __real_replicate_delete(x, t);
+    is_absent = false;
+}
+
 __typeof__(regions_queue_change) __real_regions_queue_change, __wrap_regions_queue_change;
 
 void
 __wrap_regions_queue_change(struct worker *w, const struct store_record *r)
 {
     record_show(w->node->store, r, true);
-    if (!(mutant_current == MUTANT_ABSENT && r->only_over) &&
+    if (!(mutant_current == MUTANT_ABSENT && is_absent) &&
         !(mutant_current == MUTANT_UNTOUCHED && r->touches != 0)) {
         __real_regions_queue_change(w, r);
     }

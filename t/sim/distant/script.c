@@ -26,6 +26,8 @@ static struct trouble {
     unsigned down;          /* the machines of an outage */
 } troubles[GLOBE_REGIONS];
 
+static bool are_pools_new; /* a cluster adopts them only while no member is dead */
+
 static struct region *
 region_any(void)
 {
@@ -204,6 +206,17 @@ sync_await(usec_t past)
     }
 }
 
+static void
+regions_calm(void)
+{
+    EACH_REGION(r) {
+        if (r->troubled_at != INT64_MAX && region_is_in_sync(r)) {
+            r->troubled_at = INT64_MAX;
+            r->calm_since = globe.world.now;
+        }
+    }
+}
+
 /* Ends the faults, and reads all keys as soon as the regions say that they are in sync.
  * keeps_dead: a crashed node may stay away, and return later. */
 static void
@@ -215,31 +228,31 @@ regions_settle(bool keeps_dead)
         if (!keeps_dead || r->nodes == 1 || (fault != FAULT_CRASH && fault != FAULT_POWER)) {
             fault_end(r);
         }
-        EACH_REGION(to) {
-            globe_cut(r, to, false);
+    }
+    for (unsigned i = 0, first = globe_random(9); i < globe.count * globe.count; i++) {
+        struct region *from = &globe.region[(first + i) % globe.count];
+        struct region *to = &globe.region[(first + i) / globe.count % globe.count];
+
+        if (globe_is_cut(from, to) && globe_random(2) == 0) {
+            globe_run(globe_random(SECONDS(6)));
         }
+        globe_cut(from, to, false);
     }
     sync_await(globe.world.now + MSEC(20));
     sim_trace(&globe.world, "the regions are in sync");
-    clients_audit();
+    clients_audit(KEY_POOLS);
     sync_await(globe.world.now + GLOBE_LAG + 2 * STEP);
-    clients_audit();
-    EACH_REGION(r) {
-        if (r->troubled_at != INT64_MAX && region_is_in_sync(r)) {
-            r->troubled_at = INT64_MAX;
-            r->calm_since = globe.world.now;
-        }
-    }
+    clients_audit("d");
+    regions_calm();
 }
 
 /* -- runs -------------------------------------------------------------------------------------- */
 
 static void
-cut_toggle(void)
+cut_toggle(struct region *a)
 {
-    struct region *a = region_any();
     struct region *b = &globe.region[(a->index + 1 + globe_random(globe.count - 1)) % globe.count];
-    bool is_cut = b->paths.path[SITE_FOREIGN + a->index][0].blocks == 0;
+    bool is_cut = !globe_is_cut(a, b);
 
     globe_cut(a, b, is_cut);
     if (globe_random(4) != 0) {
@@ -254,6 +267,7 @@ setup_change(void)
     struct region *last = &globe.region[globe.count - 1];
     bool is_of_pools = last->is_listed && globe_random(2) == 0;
 
+    are_pools_new |= is_of_pools;
     last->is_listed ^= !is_of_pools;
     EACH_REGION(r) {
         r->shares_x ^= is_of_pools;
@@ -272,7 +286,7 @@ wild_step(void)
     unsigned dice = globe_random(100);
 
     if (dice < 30) {
-        cut_toggle();
+        cut_toggle(r);
     } else if (dice < 65 && troubles[r->index].fault != FAULT_NONE) {
         fault_end(r);
     } else if (dice < 65) {
@@ -323,7 +337,7 @@ gentle_round(void)
     }
     for (unsigned i = 0; i < 3; i++) {
         if (!restarts) {
-            cut_toggle();
+            cut_toggle(region_any());
         }
         if (globe_random(10) == 0) {
             clients_flush(region_any());
@@ -355,21 +369,43 @@ emptied_round(void)
     regions_settle(false);
 }
 
+/* A region loses changes that only some of the others have got. */
+static void
+loss_play(struct region *r)
+{
+    cut_toggle(r);
+    for (unsigned i = 0; i < 80; i++) {
+        clients_act(i % 4 != 0 ? r : region_any());
+        globe_run(globe_random(MSEC(10)));
+    }
+    if (globe_random(2) == 0) {
+        cut_toggle(region_any());
+    }
+    fault_begin(r, globe_random(2) == 0 ? FAULT_CRASH : FAULT_OUTAGE);
+}
+
 static void
 wild_round(bool is_last)
 {
-    for (unsigned steps = 2 + globe_random(7); steps > 0; steps--) {
+    bool loses = globe_random(2) == 0;
+
+    if (loses) {
+        loss_play(region_any());
+    }
+    for (unsigned steps = (loses ? 0 : 2) + globe_random(7); steps > 0; steps--) {
         wild_step();
         clients_run(globe_random(40), globe_random(2) == 0 ? MSEC(10) : MSEC(100));
     }
-    regions_settle(!is_last && globe_random(2) == 0);
+    regions_settle(!is_last && !are_pools_new && globe_random(2) == 0);
+    are_pools_new = false;
 }
 
 void
 script_play(void)
 {
     checker_start();
-    regions_settle(false);
+    sync_await(0);
+    regions_calm();
     if (globe.kind == GLOBE_GENTLE) {
         globe_run(SECONDS(10)); /* the first meeting is a gap, and max_clock_ahead extends it */
     }
