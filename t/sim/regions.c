@@ -3,7 +3,7 @@
  *
  * distant/checker.h has the rules, and distant/script.c the faults.
  *
- * usage: regions [--seed N] [--seeds N] [--mutant NAME] [--trace]
+ * usage: regions [--seed N] [--seeds N] [--mutant NAME] [--trace] [--watch KEY]
  *
  * Without arguments it runs some seeds and those that have exposed bugs. With LONG_RUN (effort.h)
  * it runs more, and the mutants. Each of several seeds runs in a process of its own, so that all
@@ -124,6 +124,8 @@ options_parse(int argc, char **argv)
         }
         if (strcmp(name, "--seed") == 0 || strcmp(name, "--seeds") == 0) {
             *(name[6] == 's' ? &o.seeds : &o.seed) = strtoull(value, NULL, 10);
+        } else if (strcmp(name, "--watch") == 0) {
+            globe.watched = value;
         } else if (strcmp(name, "--mutant") == 0 && mutant < MUTANTS) {
             mutant_current = (enum mutant)mutant;
         } else {

@@ -48,13 +48,21 @@ on_end(void *arg, struct host *h, bool in_peace)
     }
 }
 
+static void
+on_discard(void *arg, struct host *h)
+{
+    (void)arg;
+    checker_on_end((struct machine *)h);
+    checker_on_wipe((struct machine *)h);
+}
+
 static const struct host_ops ops = { .ring = on_nothing,
                                      .end = on_end,
                                      .saved = on_saved,
                                      .started = on_started,
                                      .loaded = on_nothing,
                                      .closed = on_nothing,
-                                     .discards = on_nothing };
+                                     .discards = on_discard };
 
 static void
 on_accept(void *arg, struct tcp_end *end, int port)

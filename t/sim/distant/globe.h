@@ -66,6 +66,7 @@ struct globe {
     unsigned count;
     usec_t skew;        /* the most by which two clocks differ */
     size_t queue_limit; /* in place of regions_queue_limit(); 0: that */
+    const char *watched; /* a key to trace, or NULL */
     struct region region[GLOBE_REGIONS];
 };
 

@@ -25,12 +25,24 @@ mutant_word(enum mutant m)
 /* -- witnesses --------------------------------------------------------------------------------- */
 
 static void
-record_show(const struct store *s, const struct store_record *r, bool is_origin)
+key_trace(const struct machine *m, struct slice key, const char *what, uint64_t version, int end)
+{
+    if (globe.watched != NULL && slice_is(key, globe.watched)) {
+        sim_trace(&globe.world, "r%u node %u: %s %s, version %.3f: %d", m->region->index,
+                  m->host.index, globe.watched, what,
+                  version != 0 ? (double)(store_time_of(version) - HOST_START) / 1e6 : 0, end);
+    }
+}
+
+/* end: of its merge; -1: this node has made the record. */
+static void
+record_show(const struct store *s, const struct store_record *r, int end)
 {
     const struct machine *m = globe_machine_of(s);
 
-    if (m != NULL) {
-        checker_on_record(m, r, is_origin);
+    if (m != NULL && end != STORE_FUTURE) {
+        key_trace(m, r->key, r->tombstone ? "tombstone" : "value", r->version, end);
+        checker_on_record(m, r, end < 0);
     }
 }
 
@@ -42,9 +54,7 @@ __wrap_store_merge(struct store_ctx *c, struct store_record *r)
     struct store_record seen = *r;
     enum store_merged end = __real_store_merge(c, r);
 
-    if (end != STORE_FUTURE) {
-        record_show(store_of(c), &seen, false);
-    }
+    record_show(store_of(c), &seen, (int)end);
     return end;
 }
 
@@ -56,9 +66,7 @@ __wrap_store_merge_lock(struct store_ctx *c, struct store_record *r, struct stor
     struct store_record seen = *r;
     enum store_merged end = __real_store_merge_lock(c, r, t);
 
-    if (end != STORE_FUTURE) {
-        record_show(store_of(c), &seen, false);
-    }
+    record_show(store_of(c), &seen, (int)end);
     return end;
 }
 
@@ -67,9 +75,12 @@ __typeof__(exec_region) __real_exec_region, __wrap_exec_region;
 void
 __wrap_exec_region(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
+    const struct machine *m = globe_machine_of(x->worker->node->store);
+
     __real_exec_region(x, c, r);
+    key_trace(m, c->key, (char[]){ (char)c->meta.mode, '\0' }, c->meta.new_cas, (int)r->code);
     if (c->meta.mode == REGION_VERB_DELETE) {
-        checker_on_arrival(globe_machine_of(x->worker->node->store), c->key);
+        checker_on_arrival(m, c->key);
     }
 }
 
@@ -100,7 +111,7 @@ __typeof__(regions_queue_change) __real_regions_queue_change, __wrap_regions_que
 void
 __wrap_regions_queue_change(struct worker *w, const struct store_record *r)
 {
-    record_show(w->node->store, r, true);
+    record_show(w->node->store, r, -1);
     if (!(mutant_current == MUTANT_ABSENT && is_absent) &&
         !(mutant_current == MUTANT_UNTOUCHED && r->touches != 0)) {
         __real_regions_queue_change(w, r);

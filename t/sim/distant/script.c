@@ -212,7 +212,7 @@ regions_calm(void)
     EACH_REGION(r) {
         if (r->troubled_at != INT64_MAX && region_is_in_sync(r)) {
             r->troubled_at = INT64_MAX;
-            r->calm_since = globe.world.now;
+            r->calm_since = globe.world.now + SECONDS(2); /* its gateway reconnects */
         }
     }
 }
