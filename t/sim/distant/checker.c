@@ -262,6 +262,25 @@ checker_on_record(const struct machine *m, const struct store_record *r, bool is
     }
 }
 
+/* Returns the start of the earliest delete that may be arriving, or 0. */
+static usec_t
+arrival_sent_since(struct region *r, unsigned key)
+{
+    usec_t since = 0;
+
+    EACH_MACHINE(m, r) {
+        if (m->host.leaving) {
+            return 0; /* it hands over the deletes that it was to repeat */
+        }
+    }
+    EACH_OF(c, book.last[key]) {
+        bool is_open = c->synced_at == 0 || c->seen == 0;
+
+        since = c->verb == CALL_DELETE && c->region != r && is_open ? c->began : since;
+    }
+    return since;
+}
+
 void
 checker_on_arrival(const struct machine *m, struct slice name)
 {
@@ -272,6 +291,7 @@ checker_on_arrival(const struct machine *m, struct slice name)
             (struct call){ .verb = CALL_ARRIVAL, .region = m->region, .key = key })];
 
         c->ended = c->began;
+        c->sent_since = arrival_sent_since(m->region, key);
         c->seen = m->bit;
     }
 }
@@ -307,13 +327,20 @@ verdict(const struct call *call, const struct call *by, const char *what)
              (double)call->until / 1e6, what, (unsigned)(by - book.call));
 }
 
+/* Returns the time of a change for the region of a read. */
+static usec_t
+change_time(const struct call *c, const struct call *read)
+{
+    return c->verb == CALL_ARRIVAL && c->region != read->region ? c->sent_since : c->began;
+}
+
 static bool
 change_counts(const struct call *c, const struct call *set, const struct call *read)
 {
     const struct region *involved[] = { c->region, set->region, read->region };
 
     for (unsigned i = 0; i < 3; i++) {
-        if (c->began < book.listed_since[involved[i]->index]) {
+        if (change_time(c, read) < book.listed_since[involved[i]->index]) {
             return false;
         }
     }
@@ -337,16 +364,16 @@ touch_has_ended(const struct call *touch, const struct call *read)
 static bool
 change_ends(const struct call *c, const struct call *set, const struct call *read)
 {
-    bool is_later = set->ended + globe.skew < c->began;
+    bool is_later = set->ended + globe.skew < change_time(c, read);
 
     if (way_of(read->key) == WAY_WRITES) {
         return c->verb == CALL_TOUCH ? c->value == read->value && touch_has_ended(c, read)
                                      : is_later;
     }
-    if (c->verb == CALL_SET || (c->verb == CALL_ARRIVAL && c->region != read->region)) {
+    if (c->verb == CALL_SET) {
         return false;
     }
-    return is_later || (set->ended + globe.skew + MARGIN < c->began + GLOBE_LAG &&
+    return is_later || (set->ended + globe.skew + MARGIN < change_time(c, read) + GLOBE_LAG &&
                         c->synced_at != 0 && c->synced_at + GLOBE_LAG + MARGIN < read->until);
 }
 

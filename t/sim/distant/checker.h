@@ -53,6 +53,7 @@ struct call {
     uint32_t touches;
     unsigned seen, saved; /* machines that have seen it, and that have that in their files */
     usec_t synced_at;     /* when the regions were first in sync past it; 0: not yet */
+    usec_t sent_since;    /* of an ARRIVAL: its client has not sent it earlier; 0: unknown */
     usec_t until;         /* of a GET: T at its start */
 };
 

@@ -239,6 +239,7 @@ static void
 region_start(struct region *r)
 {
     unsigned workers = 1 + (globe_random(4) == 0);
+    double loss = globe_random(4) == 0 ? 0.05 : 0;
 
     sim_network_init(&r->paths, &globe.world, SITE_CLIENTS + 1);
     rng_init(&r->paths.rng, rng_next(&globe.rng));
@@ -246,6 +247,7 @@ region_start(struct region *r)
         r->paths.site[far].powered = true;
         for (unsigned i = 0; i < SITE_FOREIGN; i++) {
             r->paths.path[far][i].delay = r->paths.path[i][far].delay = GLOBE_DISTANCE;
+            r->paths.path[far][i].loss = r->paths.path[i][far].loss = loss;
         }
     }
     options_choose(r);

@@ -14,7 +14,7 @@ enum mutant mutant_current;
 const char *
 mutant_word(enum mutant m)
 {
-    static const char *const word[MUTANTS] = { "none",      "uncompared", "noteless",
+    static const char *const word[MUTANTS] = { "none",      "uncompared", "noteless", "markless",
                                                "copyless",  "paired",     "unchecked",
                                                "absent",    "evicted",    "untouched",
                                                "unflushed", "unrepeated", "only-abroad" };
@@ -150,6 +150,9 @@ __wrap_region_codec_write_command(struct buf *out, enum region_verb verb, const 
     if (mutant_current == MUTANT_EVICTED && verb == REGION_VERB_ERASE && c != NULL &&
         c->verb == CALL_SET && c->version == r->version) {
         sent.version = 1;
+    }
+    if (mutant_current == MUTANT_MARKLESS && as_of != 0) {
+        as_of = store_version_of_time(HOST_START + globe.world.now);
     }
     return __real_region_codec_write_command(out, verb, &sent, as_of);
 }

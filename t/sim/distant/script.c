@@ -40,6 +40,10 @@ clients_run(unsigned calls, usec_t pause_max)
     while (calls-- > 0) {
         clients_act(region_any());
         globe_run(globe_random((unsigned)pause_max));
+        if (globe_random(100) == 0) { /* a load balancer resets its connections */
+            tcp_break_between(&region_any()->paths, SITE_FOREIGN + globe_random(globe.count),
+                              globe_random(SITE_FOREIGN));
+        }
     }
 }
 
