@@ -99,8 +99,10 @@ fault_begin(struct region *r, enum fault fault)
     struct trouble *t = &troubles[r->index];
     struct machine *m = region_any_node(r);
     bool needs_spare = fault == FAULT_DRAIN || fault == FAULT_JOIN;
+    bool may_begin = t->fault == FAULT_NONE && m != NULL &&
+                     (region_is_in_sync(r) || (globe.kind == GLOBE_WILD && globe_random(2) == 0));
 
-    if (!region_is_in_sync(r) || (needs_spare && r->machine[GLOBE_MACHINES - 1].host.runs > 0) ||
+    if (!may_begin || (needs_spare && r->machine[GLOBE_MACHINES - 1].host.runs > 0) ||
         (r->nodes == 1 && (fault == FAULT_DRAIN || fault == FAULT_SPLIT))) {
         return;
     }
@@ -289,10 +291,14 @@ wild_step(void)
     struct region *r = region_any();
     unsigned dice = globe_random(100);
 
-    if (dice < 30) {
+    if (dice < 25) {
         cut_toggle(r);
     } else if (dice < 65 && troubles[r->index].fault != FAULT_NONE) {
         fault_end(r);
+        if (globe_random(2) == 0) { /* the next one meets the comparison */
+            clients_run(20 + globe_random(40), MSEC(80));
+            fault_begin(region_any(), faults[globe_random(sizeof faults / sizeof *faults)]);
+        }
     } else if (dice < 65) {
         fault_begin(r, faults[globe_random(sizeof faults / sizeof *faults)]);
     } else if (dice < 75) {

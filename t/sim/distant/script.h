@@ -1,8 +1,8 @@
 /*
  * script.h - plays the faults of one run, and requires that the regions get in sync after them.
  *
- * Faults in different regions and between them overlap freely. Within a region they follow
- * doc/guarantees.md: one at a time, and the next waits until the cluster is in sync.
+ * Faults in different regions and between them overlap freely. A region has one at a time,
+ * but the next one may begin before its cluster is in sync again.
  */
 #pragma once
 
