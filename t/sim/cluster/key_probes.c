@@ -196,7 +196,7 @@ __typeof__(replicate_miss) __real_replicate_miss, __wrap_replicate_miss;
 /* A write that misses may delete the key, which takes a version. If no node has a value of a
  * quorum key, that can only outrank a later write by a slower clock. */
 void
-__wrap_replicate_miss(struct exec_ctx *x, struct store_txn *t)
+__wrap_replicate_miss(struct exec_ctx *x, struct store_txn *t, bool ends_key)
 {
     struct worker *w = x->worker;
     struct slice key = t->key;
@@ -204,7 +204,7 @@ __wrap_replicate_miss(struct exec_ctx *x, struct store_txn *t)
     uint64_t before = w->ctx->clock;
     enum key_event_kind kind = KEY_VOIDED;
 
-    __real_replicate_miss(x, t);
+    __real_replicate_miss(x, t, ends_key);
     if (!h || w->ctx->clock == before) {
         return;
     }
