@@ -132,6 +132,7 @@ list_adopt(struct region_agent *a, const struct region_list *list)
     memset(m->checked, 0, sizeof m->checked);
     memset(m->synced_until, 0, sizeof m->synced_until);
     m->all = (struct region_report){ 0 };
+    m->unheard = 0;
     setup_changed(a);
     if (list->count == 0) {
         *m = (struct region_marks){ 0 };
@@ -283,7 +284,7 @@ marks_publish(struct region_agent *a)
     struct region_marks *m = &a->marks;
     struct regions_row row[REGIONS_MAX];
     struct region_status status = { .name = "" };
-    bool is_idle = a->repeat_bytes == 0 && m->debt == REGION_OWES_NOTHING;
+    bool is_idle = a->repeat_bytes == 0 && m->debt == REGION_OWES_NOTHING && m->unheard == 0;
 
     for (unsigned i = 0; i < a->in.count; i++) {
         is_idle &= region_link_queued(&a->link[i]) == 0 && !a->link[i].is_full;

@@ -192,7 +192,8 @@ status_accept(struct region_link *l, const struct region_status *s)
 static void
 status_take(struct region_link *l, const struct region_status *s)
 {
-    usec_t off = clock_offset(l, num_max_u64(s->clock, num_max_u64(s->gap, s->lost_until)));
+    usec_t off = clock_offset(
+        l, num_max_u64(num_max_u64(s->clock, s->mark), num_max_u64(s->gap, s->lost_until)));
 
     if (s->name[0] == '\0') {
         trouble_note(l, REGION_REFUSED, "a node there lacks the setting regions");

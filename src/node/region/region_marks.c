@@ -5,6 +5,7 @@
 #include "node/stats/sync_verdict.h"
 #include "store/store_replication.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 /* 0 stands for an unknown version. */
@@ -163,7 +164,7 @@ marks_begin(struct region_marks *m, const struct region_marks_input *in,
     m->own.lost_until = restored != 0 ? num_min_u64(restored, in->clock) : in->clock;
     m->own.mark = lowest_known(m->own.mark, others->mark);
     for (unsigned i = 0; i < in->count; i++) {
-        m->checked[i] = m->own.mark;
+        m->checked[i] = num_min_u64(m->own.mark, others->gap);
     }
     m->has_begun = true;
 }
@@ -179,6 +180,12 @@ link_take_news(struct region_marks *m, const struct region_marks_input *in, unsi
         return;
     }
     l->has_news = false;
+    if ((m->unheard >> i & 1) && l->asked_at >= m->declared_at) {
+        uint64_t finished = num_max_u64(l->status.gap, l->status.mark);
+
+        m->unheard &= ~(1u << i);
+        m->own.gap = num_max_u64(m->own.gap, finished + (finished != m->declared));
+    }
     m->own.gap = num_max_u64(m->own.gap, l->status.gap);
     m->own.lost_until = num_max_u64(m->own.lost_until, l->status.lost_until);
     if (l->was_away && m->own.gap > m->checked[i]) {
@@ -195,7 +202,9 @@ link_take_news(struct region_marks *m, const struct region_marks_input *in, unsi
 static void
 gap_declare(struct region_marks *m, const struct region_marks_input *in)
 {
-    m->own.gap = num_max_u64(m->own.gap, in->clock) + 1;
+    m->own.gap = m->declared = num_max_u64(m->own.gap, num_max_u64(in->clock, m->own.mark)) + 1;
+    m->declared_at = in->now;
+    m->unheard = (1u << in->count) - 2;
     if (m->debt == REGION_OWES_LOSS) {
         m->own.lost_until = num_max_u64(m->own.lost_until, in->clock);
     }
@@ -207,13 +216,14 @@ static void
 progress_sum(struct region_marks *m, const struct region_marks_input *in, struct region_report sum)
 {
     for (unsigned i = 0; i < in->count; i++) {
-        bool holds = m->debt != REGION_OWES_NOTHING || in->link[i].is_full;
+        bool holds = m->debt != REGION_OWES_NOTHING || in->link[i].is_full || (m->unheard >> i & 1);
 
         m->own.sent[i] = num_min_u64(in->clock - 1, region_link_oldest(&in->link[i]));
         m->own.sent[i] = holds ? num_min_u64(m->own.sent[i], m->all.sent[i]) : m->own.sent[i];
         if (m->is_moved) {
             m->checked[i] = num_min_u64(m->checked[i], lowest_known(m->own.mark, sum.mark));
         }
+        assert(m->checked[i] <= m->own.gap);
         m->own.checked[i] = m->has_begun ? m->checked[i] : UINT64_MAX;
     }
     report_add(&sum, &m->own, in->count);

@@ -2,7 +2,7 @@
  * region_marks.h - decides when regions are in sync, and when they have to compare.
  *
  * Members exchange reports in their pongs, and regions ask each other for a status
- * (types/region.h). Three invariants hold:
+ * (types/region.h). Four invariants hold:
  *
  * 1. `sent` never passes a change that a region lacks, unless a gap covers it. So a node that owes
  *    a gap holds `sent` until it has declared it. It owes one for a full queue, for other regions
@@ -15,6 +15,9 @@
  * 3. A node's mark advances only while it is in sync with all regions. Until then it falls to the
  *    lowest mark anywhere, and all regions remember their removals since then. Only those cast
  *    doubt on a record.
+ * 4. Clocks differ, so a new gap may be lower than one that a region has finished. The node that
+ *    has declared it therefore raises it above each region's next status, and holds `sent` until
+ *    then. `checked` is never above the gap, so each higher gap causes a comparison.
  *
  * Private to node/region/. Tested in t/sim/regions.c.
  */
@@ -36,6 +39,9 @@ struct region_marks {
     uint64_t checked[REGIONS_MAX];      /* as in a report */
     uint64_t synced_until[REGIONS_MAX]; /* as in a row */
     enum region_debt debt;
+    uint64_t declared; /* this node's last gap, */
+    usec_t declared_at;
+    unsigned unheard;  /* ... and a bit for each link without a status since then */
     unsigned live;   /* other members */
     node_id lacking; /* one that reports other regions or pools, or none; 0: is_complete */
     bool has_begun;  /* it has taken over the state of the running members, or knows of none */

@@ -527,6 +527,11 @@ checker_fail(unsigned number, struct slice reply)
 {
     const struct call *c = &book.call[number];
 
+    EACH_OF(flush, c->verb != CALL_FLUSH && c->verb != CALL_GET ? book.last_flush : 0) {
+        if (flush->region == c->region && flush->ended > c->began) {
+            return; /* a replica refuses a change that its own region's flush has overtaken */
+        }
+    }
     if (c->region->troubled_at == INT64_MAX && c->began > c->region->calm_since) {
         printf("reply: %.*s\n", (int)reply.len, reply.ptr);
         verdict(c, c, "the request fails, although its region has no fault");
