@@ -5,6 +5,7 @@
 #include "settings/login_names.h"
 #include "settings/pools_file.h"
 #include "settings/pools_warning.h"
+#include "types/region.h"
 
 bool
 pools_check_recognizes(struct slice text)
@@ -89,6 +90,9 @@ logins_check(struct pools_check *c, const struct pools *p, const struct settings
                 "%.*s", FINDING_LIST_ARG(user));
         }
     }
+    finding_list_add_if(l, FINDING_region_login_missing,
+                        p->has_regions && settings_require_login(s) &&
+                            !user_exists(c, SLICE(REGION_LOGIN)));
     while (login_names_take_listed(&listed, &named)) {
         if (!user_exists(c, named.name)) {
             finding_list_add(l, FINDING_operator_unknown, 0, "%.*s", FINDING_LIST_ARG(named.name));
@@ -102,6 +106,7 @@ pools_check_run(struct pools_check *c, const struct settings *s)
     struct pools_file f = { .text = c->text,
                             .write_levels = s->cluster.write_levels,
                             .write_level = (enum write_level)s->cluster.write_level,
+                            .is_standalone = !settings_has_cluster(s),
                             .has_user = user_exists,
                             .on_error = error_add,
                             .arg = c };
