@@ -22,6 +22,7 @@ jobs:
           - sim-nodes SIM_SECONDS=3600
           - sim-disk SIM_SECONDS=3600
           - sim-flash SIM_SECONDS=3600
+          - sim-regions SIM_SEEDS=3000
           - model
           - analyze
     container:

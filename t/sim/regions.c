@@ -33,7 +33,7 @@ struct options {
 /* In shared memory. */
 static struct totals {
     uint64_t seeds, passed, reads, judged, exact;
-} *sum;
+} * sum;
 
 static void
 seed_run(uint64_t seed, bool traces)
@@ -80,7 +80,7 @@ known_seeds_run(void)
         unsigned seed;
         const char *bug;
     } rows[] = {
-        { 1, "none" },
+        { 3109, "a node whose clock is behind declared a gap below its saved mark" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

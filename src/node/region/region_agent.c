@@ -221,9 +221,11 @@ entry_route(struct region_agent *a, struct region_entry e, const char *key)
 {
     bool stays = e.step == REGION_STEP_AGAIN || e.step == REGION_STEP_WALK;
 
-    /* A check holds the mark at its sender's. With the as_of, marks would lower each other forever. */
+    /* A check holds the mark at its sender's. With the as_of, marks would lower each other forever.
+     */
     e.stamp = e.step == REGION_STEP_JUDGE && e.stamp != 0
-                  ? store_version_of_time(store_time_of(num_min_u64(e.stamp, a->in.clock)) + REGION_MARK_MARGIN)
+                  ? store_version_of_time(store_time_of(num_min_u64(e.stamp, a->in.clock)) +
+                                          REGION_MARK_MARGIN)
                   : UINT64_MAX;
     e.stamp = num_min_u64(e.stamp, a->in.clock - 1);
     for (unsigned i = 1; !stays && i < a->in.count; i++) {
@@ -284,11 +286,12 @@ marks_publish(struct region_agent *a)
     struct region_marks *m = &a->marks;
     struct regions_row row[REGIONS_MAX];
     struct region_status status = { .name = "" };
-    bool is_idle = a->repeat_bytes == 0 && m->debt == REGION_OWES_NOTHING && m->unheard == 0;
+    bool is_idle = a->repeat_bytes == 0 && m->debt == REGION_OWES_NOTHING;
 
     m->own.unsent = 0;
     for (unsigned i = 0; i < a->in.count; i++) {
-        bool has_rest = region_link_queued(&a->link[i]) > 0 || a->link[i].is_full;
+        bool has_rest =
+            region_link_queued(&a->link[i]) > 0 || a->link[i].is_full || (m->unheard >> i & 1);
         bool is_down = i != 0 && !region_link_is_up(&a->link[i]);
 
         is_idle &= !has_rest || is_down;

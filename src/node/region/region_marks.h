@@ -41,11 +41,11 @@ struct region_marks {
     enum region_debt debt;
     uint64_t declared; /* this node's last gap, */
     usec_t declared_at;
-    unsigned unheard;  /* ... and a bit for each link without a status since then */
-    unsigned live;   /* other members */
-    node_id lacking; /* one that reports other regions or pools, or none; 0: is_complete */
-    bool has_begun;  /* it has taken over the state of the running members, or knows of none */
-    bool is_moved;   /* the members have changed, and have not been quiet since */
+    unsigned unheard; /* ... and a bit for each link without a status since then */
+    unsigned live;    /* other members */
+    node_id lacking;  /* one that reports other regions or pools, or none; 0: is_complete */
+    bool has_begun;   /* it has taken over the state of the running members, or knows of none */
+    bool is_moved;    /* the members have changed, and have not been quiet since */
 };
 
 /* What a step needs. */

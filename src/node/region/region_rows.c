@@ -19,7 +19,8 @@ state_of(const struct region_marks *m, const struct region_marks_input *in, unsi
          struct regions_row *row)
 {
     const struct region_link *l = &in->link[link];
-    bool is_recent = store_time_of(in->clock) - store_time_of(row->synced_until) <= BEHIND + l->clock_behind;
+    bool is_recent =
+        store_time_of(in->clock) - store_time_of(row->synced_until) <= BEHIND + l->clock_behind;
     char name[CLUSTER_NAME_MAX];
 
     if (l->trouble == REGION_REFUSED || (l->trouble == REGION_UNREACHABLE &&

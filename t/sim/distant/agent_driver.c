@@ -141,7 +141,7 @@ agent_driver_stop(struct machine *m)
 
 __typeof__(region_marks_step) __real_region_marks_step, __wrap_region_marks_step;
 
-/* Traces what decides about comparisons. */
+/* Watches what decides about comparisons. */
 bool
 __wrap_region_marks_step(struct region_marks *marks, const struct region_marks_input *in)
 {
@@ -149,6 +149,10 @@ __wrap_region_marks_step(struct region_marks *marks, const struct region_marks_i
     struct machine *m = globe_machine_of(in->node->store);
     char text[sizeof m->traced];
 
+    if (marks->own.mark != 0 && store_time_of(marks->own.mark) < HOST_START - globe.skew) {
+        sim_fail(&globe.world, "the mark of r%u falls below any that a node has had",
+                 m->region->index);
+    }
     if (globe.world.trace) {
         snprintf(text, sizeof text, "debt %d, gap %.3f, checked %d%d%d, quiet %d, closed %d",
                  marks->debt,

@@ -11,7 +11,8 @@
  *
  * Such a change counts if it was acknowledged, and has a witness: a running node that has seen it,
  * in this run or in the one that wrote its files. "Later" means by more than the clocks differ.
- * Changes from before a region or pool was added do not count.
+ * Changes from before a region or pool was added do not count, nor do witnesses in a removed
+ * region.
  *
  * No value appears in a region to which its pool does not carry it. A read must find its key where
  * nothing can have cost it; see miss_is_wrong(). A region without a fault of its own answers each
@@ -41,10 +42,10 @@ struct call {
     enum call_verb verb;
     struct region *region;
     unsigned key;
-    const char *prefix; /* of a FLUSH; may be empty */
-    bool is_tenant;     /* it has only the pools a and l */
-    int ttl;            /* seconds; of a FLUSH: its delay */
-    unsigned value;     /* the number of the SET that a GET or TOUCH has found; 0: none */
+    const char *prefix;  /* of a FLUSH; may be empty */
+    bool is_tenant;      /* it has only the pools a and l */
+    int ttl;             /* seconds; of a FLUSH: its delay */
+    unsigned value;      /* the number of the SET that a GET or TOUCH has found; 0: none */
     usec_t began, ended; /* CALL_NEVER: it may still take effect */
 
     /* The checker's own. */

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LONGEST     3000u
+#define LONGEST       3000u
 #define REPLY_MAX     SECONDS(20)
 #define FLOOD_VALUE   6000u
 #define FLOOD_BYTES   (2u << 20) /* for each node */
@@ -158,8 +158,8 @@ call_send(struct call c)
     is_changing[c.region->index][c.key] |= c.verb != CALL_GET && c.verb != CALL_FLUSH;
     int len = c.verb == CALL_SET ? (int)value_make(q->number, value) : 0;
 
-    sim_need(c.verb == CALL_SET ? buf_printf(&q->out, "ms %s %d F%u T%d\r\n%.*s\r\n", key, len,
-                                             q->number, c.ttl, len, value)
+    sim_need(c.verb == CALL_SET      ? buf_printf(&q->out, "ms %s %d F%u T%d\r\n%.*s\r\n", key, len,
+                                                  q->number, c.ttl, len, value)
              : c.verb == CALL_GET    ? buf_printf(&q->out, "mg %s f v\r\n", key)
              : c.verb == CALL_TOUCH  ? buf_printf(&q->out, "mg %s f v T%d\r\n", key, c.ttl)
              : c.verb == CALL_DELETE ? buf_printf(&q->out, "md %s\r\n", key)
@@ -253,7 +253,8 @@ clients_flood(struct region *r)
 void
 clients_audit(const char *pools)
 {
-    EACH_REGION(r) {
+    EACH_REGION(r)
+    {
         for (unsigned key = 0; key < KEYS; key++) {
             if (strchr(pools, key_name(key)[0]) != NULL) {
                 call_send((struct call){ .verb = CALL_GET, .region = r, .key = key });

@@ -145,8 +145,10 @@ machine_sees(const struct machine *m, const struct machine *other)
 struct machine *
 globe_machine_of(const struct store *s)
 {
-    EACH_REGION(r) {
-        EACH_MACHINE(m, r) {
+    EACH_REGION(r)
+    {
+        EACH_MACHINE(m, r)
+        {
             if (m->host.running && m->host.node != NULL && m->host.node->store == s) {
                 return m;
             }
@@ -163,7 +165,8 @@ region_any_node(struct region *r)
     struct machine *found = NULL;
     unsigned count = 0;
 
-    EACH_MACHINE(m, r) {
+    EACH_MACHINE(m, r)
+    {
         if (m->host.running && m->host.is_up && globe_random(++count) == 0) {
             found = m;
         }
@@ -176,7 +179,8 @@ texts_write(struct region *r)
 {
     int at = sprintf(r->list_option, "regions=");
 
-    EACH_REGION(other) {
+    EACH_REGION(other)
+    {
         if (other != r && other->is_listed && r->is_listed) {
             at += sprintf(r->list_option + at, "%sr%u=notls:r%u:1",
                           r->list_option[at - 1] == '=' ? "" : ",", other->index, other->index);
@@ -199,7 +203,8 @@ globe_configure(struct region *r)
 {
     texts_write(r);
     sim_trace(&globe.world, "r%u: %s, pool x travels: %d", r->index, r->list_option, r->shares_x);
-    EACH_MACHINE(m, r) {
+    EACH_MACHINE(m, r)
+    {
         struct settings *draft = m->host.running ? node_config_begin(m->host.node) : NULL;
         struct err_detail d = { "" };
 
@@ -277,12 +282,14 @@ globe_start(uint64_t seed)
     globe.kind = seed % 8 == 0 ? GLOBE_GENTLE : seed % 8 == 4 ? GLOBE_EMPTIED : GLOBE_WILD;
     bool is_wild = globe.kind == GLOBE_WILD, evicts = is_wild && globe_random(3) == 0;
 
+    globe.is_hasty = is_wild && seed % 4 != 1;
     globe.count = 2 + (globe_random(3) != 0);
     globe.skew = skews[globe_random(sizeof skews / sizeof *skews)];
     globe.queue_limit = is_wild && globe_random(3) == 0 ? 1500 : 0;
     sim_trace(&globe.world, "kind %d, skew %d ms, queue limit %zu", globe.kind,
               (int)(globe.skew / MSEC(1)), globe.queue_limit);
-    EACH_REGION(r) {
+    EACH_REGION(r)
+    {
         r->index = (unsigned)(r - globe.region);
         r->offset = globe.skew * 3 / 8 * globe_random(3);
         r->nodes = 1 + globe_random(3);
@@ -296,7 +303,8 @@ globe_start(uint64_t seed)
                   r->index, r->nodes, r->has_gateway, r->has_disks, r->is_full, r->has_flash,
                   r->is_listed);
     }
-    EACH_REGION(r) {
+    EACH_REGION(r)
+    {
         region_start(r);
     }
 }
@@ -314,7 +322,8 @@ globe_cut(const struct region *from, struct region *to, bool is_cut)
     unsigned far = SITE_FOREIGN + from->index;
 
     if (globe_is_cut(from, to) != is_cut) {
-        sim_trace(&globe.world, "r%u to r%u: %s", from->index, to->index, is_cut ? "cut" : "healed");
+        sim_trace(&globe.world, "r%u to r%u: %s", from->index, to->index,
+                  is_cut ? "cut" : "healed");
     }
     for (unsigned i = 0; i < SITE_FOREIGN; i++) {
         to->paths.path[far][i].blocks = to->paths.path[i][far].blocks = is_cut;

@@ -63,17 +63,19 @@ struct globe {
     struct sim_clock world;
     struct rng rng;
     enum globe_kind kind;
+    bool is_hasty; /* a fault may follow before its cluster has recovered from the last one */
     unsigned count;
-    usec_t skew;        /* the most by which two clocks differ */
-    size_t queue_limit; /* in place of regions_queue_limit(); 0: that */
+    usec_t skew;         /* the most by which two clocks differ */
+    size_t queue_limit;  /* in place of regions_queue_limit(); 0: that */
     const char *watched; /* a key to trace, or NULL */
     struct region region[GLOBE_REGIONS];
 };
 
 extern struct globe globe;
 
-#define EACH_REGION(r)     for (struct region *r = globe.region; r < globe.region + globe.count; r++)
-#define EACH_MACHINE(m, r) for (struct machine *m = (r)->machine; m < (r)->machine + GLOBE_MACHINES; m++)
+#define EACH_REGION(r) for (struct region *r = globe.region; r < globe.region + globe.count; r++)
+#define EACH_MACHINE(m, r)                                                                         \
+    for (struct machine *m = (r)->machine; m < (r)->machine + GLOBE_MACHINES; m++)
 
 /* Chooses the clusters by the seed, and starts them. */
 void globe_start(uint64_t seed);

@@ -7,17 +7,15 @@
 #include "proto/region_codec.h"
 #include "store/store_replication.h"
 
-
-
 enum mutant mutant_current;
 
 const char *
 mutant_word(enum mutant m)
 {
-    static const char *const word[MUTANTS] = { "none",      "uncompared", "noteless", "markless",
-                                               "copyless",  "paired",     "unchecked",
-                                               "absent",    "evicted",    "untouched",
-                                               "unflushed", "unrepeated", "only-abroad" };
+    static const char *const word[MUTANTS] = {
+        "none",   "uncompared", "noteless",  "markless",  "copyless",   "paired",     "unchecked",
+        "absent", "evicted",    "untouched", "unflushed", "unrepeated", "only-abroad"
+    };
 
     return word[m];
 }
@@ -138,7 +136,8 @@ __wrap_regions_queue(struct worker *w, struct region_entry e, struct slice key)
     }
 }
 
-__typeof__(region_codec_write_command) __real_region_codec_write_command, __wrap_region_codec_write_command;
+__typeof__(region_codec_write_command) __real_region_codec_write_command,
+    __wrap_region_codec_write_command;
 
 bool
 __wrap_region_codec_write_command(struct buf *out, enum region_verb verb, const struct record *r,
@@ -166,8 +165,8 @@ __wrap_region_link_queue(struct region_link *l, const struct region_entry *e, co
     const struct call *c = checker_last_change(slice_of(key, e->key_len));
     bool is_own = c != NULL && c->region == globe_machine_of(l->context->node->store)->region;
 
-    if (e->step != REGION_STEP_AGAIN ||
-        !(mutant_current == MUTANT_UNREPEATED || (mutant_current == MUTANT_ONLY_ABROAD && is_own))) {
+    if (e->step != REGION_STEP_AGAIN || !(mutant_current == MUTANT_UNREPEATED ||
+                                          (mutant_current == MUTANT_ONLY_ABROAD && is_own))) {
         __real_region_link_queue(l, e, key, limit);
     }
 }
@@ -180,7 +179,8 @@ pair_is_bystander(const struct region_link *l)
     const struct region *own = globe_machine_of(l->context->node->store)->region;
     const struct region *other = &globe.region[l->region.name[1] - '0'];
 
-    EACH_REGION(r) {
+    EACH_REGION(r)
+    {
         if (r->troubled_at != INT64_MAX) {
             return own->troubled_at == INT64_MAX && other->troubled_at == INT64_MAX;
         }
@@ -197,7 +197,8 @@ __wrap_region_link_list(struct region_link *l, const struct region_entry *e, con
     struct slice key = slice_of(name, e->key_len);
 
     return mutant_current == MUTANT_UNCOMPARED ||
-           (mutant_current == MUTANT_COPYLESS && view_primary(v, key, store_hash(key)) != v->self) ||
+           (mutant_current == MUTANT_COPYLESS &&
+            view_primary(v, key, store_hash(key)) != v->self) ||
            (mutant_current == MUTANT_PAIRED && pair_is_bystander(l)) ||
            __real_region_link_list(l, e, name);
 }

@@ -12,8 +12,8 @@ enum fault {
     FAULT_CRASH,
     FAULT_POWER,
     FAULT_STOP,
-    FAULT_DRAIN, /* the spare machine joins afterwards */
-    FAULT_JOIN,  /* and another one drains */
+    FAULT_DRAIN,  /* the spare machine joins afterwards */
+    FAULT_JOIN,   /* and another one drains */
     FAULT_OUTAGE, /* all nodes crash */
     FAULT_SPLIT,
     FAULT_PAUSE,
@@ -54,7 +54,8 @@ region_is_in_sync(struct region *r)
 {
     unsigned running = 0;
 
-    EACH_MACHINE(m, r) {
+    EACH_MACHINE(m, r)
+    {
         struct host *h = &m->host;
         const struct view *v = h->running ? atomic_load(&h->node->view) : NULL;
 
@@ -62,7 +63,8 @@ region_is_in_sync(struct region *r)
                            !sync_verdict_of(h->node, v, host_now(h), NULL).is_in_sync)) {
             return false;
         }
-        EACH_MACHINE(o, r) {
+        EACH_MACHINE(o, r)
+        {
             if (h->running && o->host.running && !machine_sees(m, o)) {
                 return false;
             }
@@ -84,7 +86,8 @@ split_set(struct region *r, unsigned victim, bool is_split)
 static bool
 spare_start(struct region *r)
 {
-    EACH_MACHINE(m, r) {
+    EACH_MACHINE(m, r)
+    {
         if (m->host.runs == 0) {
             host_start(&m->host);
             return true;
@@ -100,7 +103,7 @@ fault_begin(struct region *r, enum fault fault)
     struct machine *m = region_any_node(r);
     bool needs_spare = fault == FAULT_DRAIN || fault == FAULT_JOIN;
     bool may_begin = t->fault == FAULT_NONE && m != NULL &&
-                     (region_is_in_sync(r) || (globe.kind == GLOBE_WILD && globe_random(2) == 0));
+                     (region_is_in_sync(r) || (globe.is_hasty && globe_random(2) == 0));
 
     if (!may_begin || (needs_spare && r->machine[GLOBE_MACHINES - 1].host.runs > 0) ||
         (r->nodes == 1 && (fault == FAULT_DRAIN || fault == FAULT_SPLIT))) {
@@ -124,7 +127,8 @@ fault_begin(struct region *r, enum fault fault)
     } else if (fault == FAULT_PAUSE) {
         host_stop(&m->host, true);
     }
-    EACH_MACHINE(each, r) {
+    EACH_MACHINE(each, r)
+    {
         if (fault == FAULT_OUTAGE && each->host.running) {
             t->down |= each->bit;
             host_crash(&each->host, false);
@@ -137,8 +141,10 @@ machines_return(struct region *r, unsigned which)
 {
     bool is_empty = globe.kind == GLOBE_EMPTIED || (globe.kind == GLOBE_WILD && !globe_random(3));
 
-    sim_trace(&globe.world, "r%u: machines %03x return%s", r->index, which, is_empty ? " empty" : "");
-    EACH_MACHINE(m, r) {
+    sim_trace(&globe.world, "r%u: machines %03x return%s", r->index, which,
+              is_empty ? " empty" : "");
+    EACH_MACHINE(m, r)
+    {
         if ((which & m->bit) && is_empty) {
             machine_wipe(m);
         }
@@ -186,7 +192,8 @@ all_are_in_sync(usec_t past)
 {
     unsigned listed = 0;
 
-    EACH_REGION(r) {
+    EACH_REGION(r)
+    {
         if (troubles[r->index].fault == FAULT_NONE && !region_is_in_sync(r)) {
             return false;
         }
@@ -203,7 +210,8 @@ sync_await(usec_t past)
     while (!all_are_in_sync(past)) {
         if (globe.world.now > until) {
             checker_print_rows();
-            EACH_REGION(r) {
+            EACH_REGION(r)
+            {
                 sim_trace(&globe.world, "r%u: in sync within: %d", r->index, region_is_in_sync(r));
             }
             sim_fail(&globe.world, "the regions do not get in sync");
@@ -215,7 +223,8 @@ sync_await(usec_t past)
 static void
 regions_calm(void)
 {
-    EACH_REGION(r) {
+    EACH_REGION(r)
+    {
         if (r->troubled_at != INT64_MAX && region_is_in_sync(r)) {
             r->troubled_at = INT64_MAX;
             r->calm_since = globe.world.now + SECONDS(2); /* its gateway reconnects */
@@ -228,7 +237,8 @@ regions_calm(void)
 static void
 regions_settle(bool keeps_dead)
 {
-    EACH_REGION(r) {
+    EACH_REGION(r)
+    {
         enum fault fault = troubles[r->index].fault;
 
         if (!keeps_dead || r->nodes == 1 || (fault != FAULT_CRASH && fault != FAULT_POWER)) {
@@ -275,7 +285,8 @@ setup_change(void)
 
     are_pools_new |= is_of_pools;
     last->is_listed ^= !is_of_pools;
-    EACH_REGION(r) {
+    EACH_REGION(r)
+    {
         r->shares_x ^= is_of_pools;
         globe_configure(r);
         clients_run(globe_random(10), MSEC(100));
@@ -291,11 +302,11 @@ wild_step(void)
     struct region *r = region_any();
     unsigned dice = globe_random(100);
 
-    if (dice < 25) {
+    if (dice < 30) {
         cut_toggle(r);
     } else if (dice < 65 && troubles[r->index].fault != FAULT_NONE) {
         fault_end(r);
-        if (globe_random(2) == 0) { /* the next one meets the comparison */
+        if (globe.is_hasty && globe_random(2) == 0) { /* the next one meets the comparison */
             clients_run(20 + globe_random(40), MSEC(80));
             fault_begin(region_any(), faults[globe_random(sizeof faults / sizeof *faults)]);
         }
@@ -334,8 +345,10 @@ gentle_round(void)
     struct region *victim = region_any();
     bool restarts = victim->nodes > 1 && globe_random(3) != 0;
 
-    EACH_REGION(r) {
-        EACH_MACHINE(m, r) {
+    EACH_REGION(r)
+    {
+        EACH_MACHINE(m, r)
+        {
             before[r->index][m->host.index] = comparisons_of(m);
         }
     }
@@ -356,8 +369,10 @@ gentle_round(void)
         globe_run(globe_random(20) == 0 ? LONG_WAIT : 0);
     }
     regions_settle(false);
-    EACH_REGION(r) {
-        EACH_MACHINE(m, r) {
+    EACH_REGION(r)
+    {
+        EACH_MACHINE(m, r)
+        {
             if (comparisons_of(m) > before[r->index][m->host.index]) {
                 sim_fail(&globe.world, "node %u of r%u compares without a gap", m->host.index,
                          r->index);
