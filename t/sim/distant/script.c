@@ -409,11 +409,34 @@ loss_play(struct region *r)
     fault_begin(r, globe_random(2) == 0 ? FAULT_CRASH : FAULT_OUTAGE);
 }
 
+/* The region with the slowest clock restarts from older files, and declares its gap alone. */
+static void
+lone_gap_play(void)
+{
+    struct region *slowest = globe.region;
+
+    EACH_REGION(r) {
+        slowest = r->offset < slowest->offset ? r : slowest;
+    }
+    clients_run(60, MSEC(20));
+    EACH_REGION(r) {
+        globe_cut(r, slowest, r != slowest);
+        globe_cut(slowest, r, r != slowest);
+    }
+    fault_begin(slowest, FAULT_OUTAGE);
+    fault_end(slowest);
+    globe_run(SECONDS(2));
+    regions_settle(false);
+}
+
 static void
 wild_round(bool is_last)
 {
     bool loses = globe_random(2) == 0;
 
+    if (globe.skew >= SECONDS(3) && globe_random(4) == 0) {
+        lone_gap_play();
+    }
     if (loses) {
         loss_play(region_any());
     }
