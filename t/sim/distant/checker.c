@@ -99,14 +99,11 @@ checker_synced_until(void)
     usec_t until = globe.world.now;
     unsigned regions = 0;
 
-    EACH_REGION(r)
-    {
+    EACH_REGION (r) {
         regions += r->is_listed;
     }
-    EACH_REGION(r)
-    {
-        EACH_MACHINE(m, r)
-        {
+    EACH_REGION (r) {
+        EACH_MACHINE (m, r) {
             usec_t at = r->is_listed && m->host.running ? machine_synced_until(m, regions) : until;
 
             until = at < until ? at : until;
@@ -120,10 +117,8 @@ checker_print_rows(void)
 {
     struct regions_row row[REGIONS_MAX];
 
-    EACH_REGION(r)
-    {
-        EACH_MACHINE(m, r)
-        {
+    EACH_REGION (r) {
+        EACH_MACHINE (m, r) {
             for (unsigned i = m->host.running ? regions_rows(m->host.node, row) : 0; i-- > 1;) {
                 usec_t behind = machine_time_since(m, row[i].synced_until);
 
@@ -161,8 +156,7 @@ static void
 on_poll(void *arg)
 {
     (void)arg;
-    EACH_REGION(r)
-    {
+    EACH_REGION (r) {
         region_watch(r);
     }
     usec_t until = checker_synced_until();
@@ -203,8 +197,7 @@ witness_add(struct call *c, const struct machine *m)
 void
 checker_on_start(const struct machine *m)
 {
-    EACH_CALL(c)
-    {
+    EACH_CALL (c) {
         if (c->saved & m->bit) {
             witness_add(c, m);
         }
@@ -214,8 +207,7 @@ checker_on_start(const struct machine *m)
 void
 checker_on_save(const struct machine *m)
 {
-    EACH_CALL(c)
-    {
+    EACH_CALL (c) {
         /* The simulated disk lacks delayed flushes. */
         c->saved |= c->verb != CALL_FLUSH || c->ended < globe.world.now ? c->seen & m->bit : 0;
     }
@@ -224,8 +216,7 @@ checker_on_save(const struct machine *m)
 void
 checker_on_end(const struct machine *m)
 {
-    EACH_CALL(c)
-    {
+    EACH_CALL (c) {
         c->seen &= ~m->bit;
     }
 }
@@ -233,8 +224,7 @@ checker_on_end(const struct machine *m)
 void
 checker_on_wipe(const struct machine *m)
 {
-    EACH_CALL(c)
-    {
+    EACH_CALL (c) {
         c->saved &= ~m->bit;
     }
 }
@@ -264,8 +254,7 @@ checker_on_record(const struct machine *m, const struct store_record *r, bool is
 {
     unsigned key = key_find(r->key);
 
-    EACH_OF(c, key < KEYS ? book.last[key] : 0)
-    {
+    EACH_OF (c, key < KEYS ? book.last[key] : 0) {
         if (is_origin) {
             origin_take(m, r, c);
         } else if (c->version == r->version && c->touches == r->touches) {
@@ -280,14 +269,12 @@ arrival_sent_since(struct region *r, unsigned key)
 {
     usec_t since = 0;
 
-    EACH_MACHINE(m, r)
-    {
+    EACH_MACHINE (m, r) {
         if (m->host.leaving) {
             return 0; /* it hands over the deletes that it was to repeat */
         }
     }
-    EACH_OF(c, book.last[key])
-    {
+    EACH_OF (c, book.last[key]) {
         bool is_open = c->synced_at == 0 || c->seen == 0;
 
         since = c->verb == CALL_DELETE && c->region != r && is_open ? c->began : since;
@@ -329,8 +316,7 @@ call_print(const struct call *c)
 static void
 verdict(const struct call *call, const struct call *by, const char *what)
 {
-    EACH_CALL(c)
-    {
+    EACH_CALL (c) {
         if (c == call || (c->verb == CALL_FLUSH ? call_covers(c, call->key)
                                                 : c->verb != CALL_GET && c->key == call->key)) {
             call_print(c);
@@ -360,10 +346,8 @@ change_counts(const struct call *c, const struct call *set, const struct call *r
             return false;
         }
     }
-    EACH_REGION(r)
-    {
-        EACH_MACHINE(m, r)
-        {
+    EACH_REGION (r) {
+        EACH_MACHINE (m, r) {
             witnesses |= change_time(c, read) >= book.listed_since[r->index] ? m->bit : 0;
         }
     }
@@ -375,8 +359,7 @@ change_counts(const struct call *c, const struct call *set, const struct call *r
 static bool
 touch_has_ended(const struct call *touch, const struct call *read)
 {
-    EACH_OF(c, book.last[read->key])
-    {
+    EACH_OF (c, book.last[read->key]) {
         if (c->verb == CALL_TOUCH && c->ended + TTL_MARGIN + globe.skew > touch->began &&
             c->ended + SECONDS(c->ttl) + TTL_MARGIN + globe.skew > read->began) {
             return false;
@@ -412,8 +395,7 @@ hit_judge(const struct call *read)
         verdict(read, set, "the value belongs to another key or region");
     }
     for (unsigned i = 0; way_of(read->key) != WAY_NONE && i < 2; i++) {
-        EACH_OF(c, lists[i])
-        {
+        EACH_OF (c, lists[i]) {
             if (change_counts(c, set, read) && change_ends(c, set, read)) {
                 verdict(read, c, "the value is outdated");
             }
@@ -446,8 +428,7 @@ miss_is_wrong(const struct call *read)
     unsigned lists[] = { book.last[read->key], book.last_flush };
     const struct call *set = NULL;
 
-    EACH_OF(c, lists[0])
-    {
+    EACH_OF (c, lists[0]) {
         bool is_calm = c->region == r && r->troubled_at == INT64_MAX && c->began > r->calm_since;
         bool stays = way == WAY_NONE      ? is_calm && !r->is_full
                      : way == WAY_DELETES ? c->region == r && globe.kind == GLOBE_GENTLE
@@ -459,8 +440,7 @@ miss_is_wrong(const struct call *read)
         }
     }
     for (unsigned i = 0; set != NULL && i < 2; i++) {
-        EACH_OF(c, lists[i])
-        {
+        EACH_OF (c, lists[i]) {
             if (change_may_remove(c, set, read)) {
                 return NULL;
             }
@@ -516,8 +496,7 @@ checker_last_change(struct slice name)
 {
     unsigned key = key_find(name);
 
-    EACH_OF(c, key < KEYS ? book.last[key] : 0)
-    {
+    EACH_OF (c, key < KEYS ? book.last[key] : 0) {
         if (c->verb != CALL_ARRIVAL && (c->verb != CALL_SET || way_of(key) != WAY_DELETES)) {
             return c;
         }
@@ -541,8 +520,7 @@ checker_end(unsigned number, unsigned value, const struct machine *door)
         read_judge(c);
     } else if (c->verb == CALL_FLUSH) {
         c->ended += c->ttl != 0 ? SECONDS(c->ttl) + TTL_MARGIN + globe.skew : 0;
-        EACH_MACHINE(m, r)
-        {
+        EACH_MACHINE (m, r) {
             bool has_it = m->host.running && m->host.has_served && m->host.up_at < c->began &&
                           door->host.running && machine_sees(door, m) && !m->host.leaving;
 
@@ -556,8 +534,7 @@ checker_fail(unsigned number, struct slice reply)
 {
     const struct call *c = &book.call[number];
 
-    EACH_OF(flush, c->verb != CALL_FLUSH && c->verb != CALL_GET ? book.last_flush : 0)
-    {
+    EACH_OF (flush, c->verb != CALL_FLUSH && c->verb != CALL_GET ? book.last_flush : 0) {
         if (flush->region == c->region && flush->ended > c->began) {
             return; /* a replica refuses a change that its own region's flush has overtaken */
         }

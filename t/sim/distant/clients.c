@@ -253,8 +253,7 @@ clients_flood(struct region *r)
 void
 clients_audit(const char *pools)
 {
-    EACH_REGION(r)
-    {
+    EACH_REGION (r) {
         for (unsigned key = 0; key < KEYS; key++) {
             if (strchr(pools, key_name(key)[0]) != NULL) {
                 call_send((struct call){ .verb = CALL_GET, .region = r, .key = key });

@@ -145,10 +145,8 @@ machine_sees(const struct machine *m, const struct machine *other)
 struct machine *
 globe_machine_of(const struct store *s)
 {
-    EACH_REGION(r)
-    {
-        EACH_MACHINE(m, r)
-        {
+    EACH_REGION (r) {
+        EACH_MACHINE (m, r) {
             if (m->host.running && m->host.node != NULL && m->host.node->store == s) {
                 return m;
             }
@@ -165,8 +163,7 @@ region_any_node(struct region *r)
     struct machine *found = NULL;
     unsigned count = 0;
 
-    EACH_MACHINE(m, r)
-    {
+    EACH_MACHINE (m, r) {
         if (m->host.running && m->host.is_up && globe_random(++count) == 0) {
             found = m;
         }
@@ -179,8 +176,7 @@ texts_write(struct region *r)
 {
     int at = sprintf(r->list_option, "regions=");
 
-    EACH_REGION(other)
-    {
+    EACH_REGION (other) {
         if (other != r && other->is_listed && r->is_listed) {
             at += sprintf(r->list_option + at, "%sr%u=notls:r%u:1",
                           r->list_option[at - 1] == '=' ? "" : ",", other->index, other->index);
@@ -203,8 +199,7 @@ globe_configure(struct region *r)
 {
     texts_write(r);
     sim_trace(&globe.world, "r%u: %s, pool x travels: %d", r->index, r->list_option, r->shares_x);
-    EACH_MACHINE(m, r)
-    {
+    EACH_MACHINE (m, r) {
         struct settings *draft = m->host.running ? node_config_begin(m->host.node) : NULL;
         struct err_detail d = { "" };
 
@@ -288,8 +283,7 @@ globe_start(uint64_t seed)
     globe.queue_limit = is_wild && globe_random(3) == 0 ? 1500 : 0;
     sim_trace(&globe.world, "kind %d, skew %d ms, queue limit %zu", globe.kind,
               (int)(globe.skew / MSEC(1)), globe.queue_limit);
-    EACH_REGION(r)
-    {
+    EACH_REGION (r) {
         r->index = (unsigned)(r - globe.region);
         r->offset = globe.skew * 3 / 8 * globe_random(3);
         r->nodes = 1 + globe_random(3);
@@ -303,8 +297,7 @@ globe_start(uint64_t seed)
                   r->index, r->nodes, r->has_gateway, r->has_disks, r->is_full, r->has_flash,
                   r->is_listed);
     }
-    EACH_REGION(r)
-    {
+    EACH_REGION (r) {
         region_start(r);
     }
 }

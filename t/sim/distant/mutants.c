@@ -179,8 +179,7 @@ pair_is_bystander(const struct region_link *l)
     const struct region *own = globe_machine_of(l->context->node->store)->region;
     const struct region *other = &globe.region[l->region.name[1] - '0'];
 
-    EACH_REGION(r)
-    {
+    EACH_REGION (r) {
         if (r->troubled_at != INT64_MAX) {
             return own->troubled_at == INT64_MAX && other->troubled_at == INT64_MAX;
         }

@@ -54,8 +54,7 @@ region_is_in_sync(struct region *r)
 {
     unsigned running = 0;
 
-    EACH_MACHINE(m, r)
-    {
+    EACH_MACHINE (m, r) {
         struct host *h = &m->host;
         const struct view *v = h->running ? atomic_load(&h->node->view) : NULL;
 
@@ -63,8 +62,7 @@ region_is_in_sync(struct region *r)
                            !sync_verdict_of(h->node, v, host_now(h), NULL).is_in_sync)) {
             return false;
         }
-        EACH_MACHINE(o, r)
-        {
+        EACH_MACHINE (o, r) {
             if (h->running && o->host.running && !machine_sees(m, o)) {
                 return false;
             }
@@ -86,8 +84,7 @@ split_set(struct region *r, unsigned victim, bool is_split)
 static bool
 spare_start(struct region *r)
 {
-    EACH_MACHINE(m, r)
-    {
+    EACH_MACHINE (m, r) {
         if (m->host.runs == 0) {
             host_start(&m->host);
             return true;
@@ -127,8 +124,7 @@ fault_begin(struct region *r, enum fault fault)
     } else if (fault == FAULT_PAUSE) {
         host_stop(&m->host, true);
     }
-    EACH_MACHINE(each, r)
-    {
+    EACH_MACHINE (each, r) {
         if (fault == FAULT_OUTAGE && each->host.running) {
             t->down |= each->bit;
             host_crash(&each->host, false);
@@ -143,8 +139,7 @@ machines_return(struct region *r, unsigned which)
 
     sim_trace(&globe.world, "r%u: machines %03x return%s", r->index, which,
               is_empty ? " empty" : "");
-    EACH_MACHINE(m, r)
-    {
+    EACH_MACHINE (m, r) {
         if ((which & m->bit) && is_empty) {
             machine_wipe(m);
         }
@@ -192,8 +187,7 @@ all_are_in_sync(usec_t past)
 {
     unsigned listed = 0;
 
-    EACH_REGION(r)
-    {
+    EACH_REGION (r) {
         if (troubles[r->index].fault == FAULT_NONE && !region_is_in_sync(r)) {
             return false;
         }
@@ -210,8 +204,7 @@ sync_await(usec_t past)
     while (!all_are_in_sync(past)) {
         if (globe.world.now > until) {
             checker_print_rows();
-            EACH_REGION(r)
-            {
+            EACH_REGION (r) {
                 sim_trace(&globe.world, "r%u: in sync within: %d", r->index, region_is_in_sync(r));
             }
             sim_fail(&globe.world, "the regions do not get in sync");
@@ -223,8 +216,7 @@ sync_await(usec_t past)
 static void
 regions_calm(void)
 {
-    EACH_REGION(r)
-    {
+    EACH_REGION (r) {
         if (r->troubled_at != INT64_MAX && region_is_in_sync(r)) {
             r->troubled_at = INT64_MAX;
             r->calm_since = globe.world.now + SECONDS(2); /* its gateway reconnects */
@@ -237,8 +229,7 @@ regions_calm(void)
 static void
 regions_settle(bool keeps_dead)
 {
-    EACH_REGION(r)
-    {
+    EACH_REGION (r) {
         enum fault fault = troubles[r->index].fault;
 
         if (!keeps_dead || r->nodes == 1 || (fault != FAULT_CRASH && fault != FAULT_POWER)) {
@@ -285,8 +276,7 @@ setup_change(void)
 
     are_pools_new |= is_of_pools;
     last->is_listed ^= !is_of_pools;
-    EACH_REGION(r)
-    {
+    EACH_REGION (r) {
         r->shares_x ^= is_of_pools;
         globe_configure(r);
         clients_run(globe_random(10), MSEC(100));
@@ -345,10 +335,8 @@ gentle_round(void)
     struct region *victim = region_any();
     bool restarts = victim->nodes > 1 && globe_random(3) != 0;
 
-    EACH_REGION(r)
-    {
-        EACH_MACHINE(m, r)
-        {
+    EACH_REGION (r) {
+        EACH_MACHINE (m, r) {
             before[r->index][m->host.index] = comparisons_of(m);
         }
     }
@@ -369,10 +357,8 @@ gentle_round(void)
         globe_run(globe_random(20) == 0 ? LONG_WAIT : 0);
     }
     regions_settle(false);
-    EACH_REGION(r)
-    {
-        EACH_MACHINE(m, r)
-        {
+    EACH_REGION (r) {
+        EACH_MACHINE (m, r) {
             if (comparisons_of(m) > before[r->index][m->host.index]) {
                 sim_fail(&globe.world, "node %u of r%u compares without a gap", m->host.index,
                          r->index);
@@ -415,11 +401,11 @@ lone_gap_play(void)
 {
     struct region *slowest = globe.region;
 
-    EACH_REGION(r) {
+    EACH_REGION (r) {
         slowest = r->offset < slowest->offset ? r : slowest;
     }
     clients_run(60, MSEC(20));
-    EACH_REGION(r) {
+    EACH_REGION (r) {
         globe_cut(r, slowest, r != slowest);
         globe_cut(slowest, r, r != slowest);
     }
