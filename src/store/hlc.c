@@ -214,6 +214,8 @@ store_turn(struct store_ctx *c, usec_t now)
 {
     struct store *s = c->store;
     int64_t sec = now / USEC_PER_SEC - s->epoch;
+    /* A new context has the time of the store's start, by which any other clock seems ahead. */
+    bool is_new = c->sec == 0;
 
     c->now = now;
     c->sec = sec < STORE_CLOCK_START ? STORE_CLOCK_START : (uint32_t)sec;
@@ -223,7 +225,7 @@ store_turn(struct store_ctx *c, usec_t now)
     }
     c->wall = version_now(s, now);
     uint64_t seen = atomic_load_explicit(&s->seen, memory_order_relaxed);
-    if (seen > c->wall + AHEAD_SLACK) {
+    if (seen > c->wall + AHEAD_SLACK && !is_new) {
         clock_follow(c, seen);
     }
     if (atomic_load_explicit(&s->watched, memory_order_relaxed) != 0) {

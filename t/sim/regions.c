@@ -80,7 +80,8 @@ known_seeds_run(void)
         unsigned seed;
         const char *bug;
     } rows[] = {
-        { 3109, "a node whose clock is behind declared a gap below its saved mark" },
+        { 109, "a node with a slow clock declared a gap below its saved mark" },
+        { 200010, "the start of an agent made the versions jump ahead" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

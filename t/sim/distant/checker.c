@@ -140,6 +140,9 @@ region_watch(const struct region *r)
         if (!m->host.running) {
             continue;
         }
+        if (machine_time_since(m, store_version_of_time(HOST_START + now)) > globe.skew + MARGIN) {
+            sim_fail(&globe.world, "the versions of r%u run ahead of all clocks", r->index);
+        }
         if (!regions_pool_of(settings_pools(m->host.node->settings), SLICE("x:"))) {
             book.x_since = now + POLL_EVERY;
         }
@@ -419,7 +422,7 @@ change_may_remove(const struct call *c, const struct call *set, const struct cal
     return c->ended + globe.skew + MARGIN > set->began;
 }
 
-/* Returns the set whose value, or a later one, the read must find; or NULL. */
+/* Returns a set after which the read must find the key, or NULL. */
 static const struct call *
 miss_is_wrong(const struct call *read)
 {

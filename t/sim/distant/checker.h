@@ -5,7 +5,7 @@
  * past T, and no region has been split since T. A read during which that holds must not return:
  *
  * - a value that a later set, delete, flush or deletion by prefix before T has replaced;
- * - a value whose life a touch before T has shortened, once that life has ended;
+ * - a value that has expired by a touch before T;
  * - in a pool with deletes, a value filled within the lag after a delete or its arrival, once T has
  *   passed that lag too.
  *

@@ -75,8 +75,8 @@ reply_take(struct request *q)
     if (flags != NULL && strlen(body) < (size_t)atoi(line + 3) + 2) {
         return false;
     }
-    if (flags != NULL &&
-        (value_make(value, wanted) != strlen(body) - 2 || memcmp(body, wanted, strlen(body) - 2))) {
+    if (flags != NULL && (value_make(value, wanted) != strlen(body) - 2 ||
+                          memcmp(body, wanted, strlen(body) - 2) != 0)) {
         sim_fail(&globe.world, "call %u gets wrong bytes for value %u", q->number, value);
     }
     if (strstr(line, "ERROR") != NULL && flags == NULL) {
