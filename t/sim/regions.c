@@ -23,7 +23,11 @@
 #define JUDGED_PERCENT 50u  /* of the reads of a batch at least, which were made in sync */
 
 /* These have exposed the mutants. The search goes on from there if one no longer does. */
-static const unsigned mutant_seeds[MUTANTS] = { 0 };
+static const unsigned mutant_seeds[MUTANTS] = {
+    [MUTANT_PAIRED] = 6,
+    [MUTANT_UNCHECKED] = 7,
+    [MUTANT_UNTOUCHED] = 8,
+};
 
 struct options {
     uint64_t seed, seeds;
@@ -81,6 +85,7 @@ known_seeds_run(void)
         const char *bug;
     } rows[] = {
         { 109, "a node with a slow clock declared a gap below its saved mark" },
+        { 200054, "a late status lowered the marks" },
         { 200010, "the start of an agent made the versions jump ahead" },
     };
 

@@ -279,7 +279,7 @@ mark_move(struct region_marks *m, const struct region_marks_input *in)
         lowest = lowest_known(lowest, l->status.mark);
         hold = num_min_u64(hold, l->status.hold);
     }
-    m->own.mark = advances ? synced : lowest;
+    m->own.mark = advances ? num_max_u64(synced, lowest) : lowest;
     store_set_region_marks(in->node->store,
                            (struct store_region_marks){ m->own.mark, m->own.since });
     store_hold_removals(in->node->store, num_min_u64(hold, m->own.mark));

@@ -13,8 +13,8 @@
  *    arrives from before a gap is checked likewise, because its sender may not have compared yet.
  *    After a change of the members, a node trusts only what all members had finished.
  * 3. A node's mark advances only while it is in sync with all regions. Until then it falls to the
- *    lowest mark anywhere, and all regions remember their removals since then. Only those cast
- *    doubt on a record.
+ *    lowest mark anywhere, but never below it. All regions remember their removals since then, and
+ *    only those cast doubt on a record.
  * 4. Clocks differ, so a new gap may be lower than one that a region has finished. The node that
  *    has declared it therefore raises it above each region's next status, and holds `sent` until
  *    then. `checked` is never above the gap, so each higher gap causes a comparison.
