@@ -582,6 +582,8 @@ settings_set_live(struct settings *s, const char *name, const char *text, struct
     }
     /* A client must not make the node read files. */
     if (row == &setting_table[SETTING_auth_file] || row == &setting_table[SETTING_pools_file] ||
+        row == &setting_table[SETTING_region_password_file] ||
+        row == &setting_table[SETTING_region_ca] ||
         (row == &setting_table[SETTING_join] && strstr(text, "file:") != NULL)) {
         return err_set(d, ERR_DENIED, "%s: only the configuration file can name a file; "
                                       "the node reloads it without a restart", row->name);

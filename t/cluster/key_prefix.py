@@ -57,6 +57,7 @@ TEXT = {
     "META_SET": ["ms @ 1 k\r\n8", "ms @ 1 ME k O1\r\n8", "ms ^ 1 b k\r\n8\r\nmg @ k v\r\nme @"],
     "META_DELETE": ["md @ k", "md @ I k\r\nmg @ k v", "md ^ b k"],
     "META_ARITH": ["ma @ k v", "ma ^ b N0 k v"], "META_DEBUG": ["me @", "me ^ b"],
+    "REGION": ["mr @ MG"], "REGION_STORE": ["mw @ 1 E9\r\n8"],
 }
 ONLY_REDIS = {"COUNT", "EXPIRE", "LOOK", "TRANSACT", "INSPECT"}
 REDIS = [

@@ -50,10 +50,12 @@ def every_change_travels(r, eu, us):
 
 def only_deletes_travel_and_are_repeated(r, eu, us):
     eu.set(b"own", b"eu")
-    for key in (b"page", b"counter", b"local:lock"):
+    for key in (b"page", b"counter", b"local:lock", b"emptied"):
         us.set(key, b"1")
     tap.is_(eu.ask(b"incr counter 1\r\n"), b"NOT_FOUND\r\n", "a write misses")
     eu.ask(b"delete local:lock\r\n")
+    eu.set(b"emptied", b"1")
+    eu.ask(b"md emptied x\r\n")
     eu.ask(b"delete page\r\n")
     eu.set(b"page", b"from a lagging database")
     tap.ok(poll(lambda: us.get(b"page") is None), "the delete of an absent key arrives")
@@ -61,6 +63,7 @@ def only_deletes_travel_and_are_repeated(r, eu, us):
     tap.ok(poll(lambda: us.get(b"page") is None and eu.get(b"page") is None),
            "both regions repeat it")
     tap.ok(r.sync(), "in sync")
+    tap.is_(us.get(b"emptied"), None, "a delete that leaves an empty value travels too")
     tap.is_([us.get(key) for key in (b"own", b"counter", b"local:lock")], [None, b"1", b"1"],
             "values, failed writes and other pools do not travel")
 

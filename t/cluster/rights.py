@@ -40,6 +40,7 @@ TEXT = {
     "META_SET": ["w ms @ 1 q\r\n8", "w ms ^ 1 b\r\n8",
                  *(f"w ms @ {size}\r\n" + "8" * size for size in (200000, 1100000))],
     "META_DELETE": ["w md @ I", "w md ^ b q"], "META_ARITH": ["w ma @"], "META_DEBUG": ["r me @"],
+    "REGION": ["- mr shop:1 MG"], "REGION_STORE": ["- mw shop:1 1 E9\r\n8"],
     "DELETE_PREFIX": ["w delete_prefix @", "w delete_prefix ^ b dry_run"],
     "EXPLAIN": ["r explain @", "r explain ^ b"], "SCAN_KEYS": ["+ scan_keys 0 1000"],
     "ERROR": ["+ nonsense"], "META_NOOP": ["+ mn"], "VERSION": ["+ version"], "QUIT": ["+ quit"],

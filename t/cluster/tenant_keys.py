@@ -36,6 +36,7 @@ OPEN_PURPOSES, CLOSED_PURPOSES = {"DATA", "SYNC", "TEXT", "RELAY", "ECHO"}, {"PR
 READS = {"GET", "GETS", "LOOK", "INSPECT", "META_GET", "META_DEBUG"}
 WRITES = {"GAT", "GATS", "SET", "ADD", "REPLACE", "APPEND", "PREPEND", "CAS", "DELETE", "INCR",
           "DECR", "TOUCH", "COUNT", "EXPIRE", "TRANSACT", "META_SET", "META_DELETE", "META_ARITH"}
+OF_REGIONS = {"REGION", "REGION_STORE"}
 OPS = {name: (int(wire), kind, flags) for name, kind, wire, flags in re.findall(
     r"^COMMAND\((\w+), +\S+ +(\w+), +\w+, +([1-9]\d*), +\w+, +([^,]+)",
     source("types/commands.def"), re.M)}
@@ -53,7 +54,7 @@ def tables_are_covered():
     """Each row has a decision."""
     tap.is_(set(FRAMES), OPEN_FRAMES | CLOSED_FRAMES, "frames")
     tap.is_(set(PURPOSES), OPEN_PURPOSES | CLOSED_PURPOSES, "purposes")
-    tap.is_(set(OPS), READS | WRITES | {"FLUSH_ALL", "WALK_STEP"}, "opcodes")
+    tap.is_(set(OPS), READS | WRITES | OF_REGIONS | {"FLUSH_ALL", "WALK_STEP"}, "opcodes")
 
 
 def handshakes(node):
@@ -102,12 +103,13 @@ def commands(node):
     """Each opcode, on a key that the tenant may write, may read, and may not touch."""
     wrong = []
     with as_shop(node) as link:
-        for name in sorted(READS | WRITES):
+        for name in sorted(READS | WRITES | OF_REGIONS):
             wire, kind, flags = OPS[name]
             protocol = "resp" if "RESP_ONLY" in flags else "meta" if kind == "META" else "text"
             for key in OWN, *OTHERS:
                 got = link.ask(command(wire, key, b"8" if "CMD_VALUE" in flags else None, protocol))
-                if not got or is_denied(got) == (key == OWN or (key == SHARED and name in READS)):
+                is_open = key == OWN or (key == SHARED and name in READS)
+                if not got or is_denied(got) == (is_open and name not in OF_REGIONS):
                     wrong.append((name, key, got))
         tap.is_(wrong, [], "commands on keys")
         tap.ok(is_denied(link.ask(command(OPS["FLUSH_ALL"][0]))), "flush_all")

@@ -199,6 +199,32 @@ def delayed_flush_travels():
         tap.is_(read(r["us"], [b"local:1"]), [b"x"], "except for a pool that does not travel")
 
 
+def flush_of_a_team_that_stays_at_home_needs_no_comparison():
+    pools = "sessions prefix=session: regions=writes\nhome prefix=home: users=team\n"
+    with Regions("eu", "us", pools=pools) as r, \
+            r["eu"].gateway("--tenant=team", "--key-prefix=home:a:") as gateway:
+        gaps = r.gaps()
+        tap.ok(poll(lambda: gateway.once(b"set k 0 0 1\r\nx\r\n") == b"STORED\r\n"), "it serves")
+        tap.is_(gateway.once(b"flush_all 1\r\n"), b"OK\r\n", "a delayed flush within its pool")
+        tap.ok(poll(lambda: gateway.once(b"mg k\r\n") == b"EN\r\n") and r.sync(), "has applied")
+        tap.is_(r.gaps(), gaps, "no comparison")
+
+
+def touch_that_misses_in_a_full_region_costs_no_session():
+    with Regions("eu", "us", nodes=2, memory_limit="8m", compression="no") as r:
+        write(r["us"], keys_of(b"local:", 3000), b"x" * 10000)
+        r.cut("eu", "us")
+        write(r["eu"], SESSIONS[:50], b"x")
+        r["eu"].rest()
+        with r["us"].conn() as c:
+            tap.is_({c.ask(b"touch %s 900\r\n" % key) for key in SESSIONS[:50]},
+                    {b"NOT_FOUND\r\n"}, "the other side of a cut lacks new sessions")
+        r["eu"].kill(1)
+        r.heal()
+        tap.ok(r.sync(), "in sync")
+        tap.is_(set(read(r["eu"], SESSIONS[:50])), {b"x"}, "they outlast a comparison")
+
+
 def regions_and_pools_are_added_and_removed():
     with Regions("eu", "us", "ap", nodes=2, pools="local prefix=local:\n", regions="",
                  wait=False) as r:
@@ -283,6 +309,10 @@ def login_reaches_only_the_pools_that_travel():
                 change(r["eu"])
                 check(r, "through gateways with TLS")
             node = r["us"].node(0)
+            for setting in b"region_password_file=/dev/null", b"regions=eu=notls:127.0.0.1:1":
+                with node.conn() as c:
+                    tap.ok(b"ERROR" in c.ask(b"config set %s\r\n" % setting),
+                           "no client can make a node give a secret away: %r" % setting)
             for user, request, is_allowed in (
                     (b"region", b"mg session:1", True), (b"region", b"mg local:1", False),
                     (b"region", b"config set verbosity=1", False),
@@ -303,6 +333,8 @@ if __name__ == "__main__":
              crash_with_unsent_changes_is_repaired,
              third_region_repairs_what_an_empty_one_has_lost, files_bring_lost_changes_back,
              values_come_from_flash, value_that_does_not_fit_removes_the_older_one,
-             delayed_flush_travels, regions_and_pools_are_added_and_removed,
+             delayed_flush_travels, flush_of_a_team_that_stays_at_home_needs_no_comparison,
+             touch_that_misses_in_a_full_region_costs_no_session,
+             regions_and_pools_are_added_and_removed,
              wrong_settings_are_named, node_without_the_setting_is_named,
              login_reaches_only_the_pools_that_travel])

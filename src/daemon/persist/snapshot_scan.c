@@ -9,7 +9,7 @@ err_t
 snapshot_scan_begin(struct snapshot_scan *c, struct datadir *dir, struct store_ctx *ctx,
                     uint64_t number, struct err_detail *d)
 {
-    *c = (struct snapshot_scan){ .ctx = ctx };
+    *c = (struct snapshot_scan){ .ctx = ctx, .mark = store_region_marks(store_of(ctx)).mark };
     return snapshot_begin(dir, number, &c->out, d);
 }
 
@@ -73,7 +73,13 @@ capture_removals(struct snapshot_scan *c)
 
     while (!c->error && store_read_removals(store_of(c->ctx), &cursor, &some)) {
         for (unsigned i = 0; !c->error && i < some.count; i++) {
-            c->error = snapshot_add_removal(c->out, &some.note[i], &c->detail);
+            struct removal_note *note = &some.note[i];
+
+            if (note->kind == REMOVAL_NOTE_KEY && note->hash == REMOVAL_NOTE_MARK_HASH &&
+                c->mark != 0 && c->mark < note->version) {
+                note->version = c->mark;
+            }
+            c->error = snapshot_add_removal(c->out, note, &c->detail);
         }
     }
 }

@@ -15,6 +15,7 @@ struct snapshot_scan {
     struct store_ctx *ctx;  /* not owned */
     struct snapshot  *out;
     uint64_t          cursor;
+    uint64_t          mark; /* of the regions, at the start: the first records are no newer */
     struct iovec     *span; /* of a long value */
     size_t            spans; /* that it has room for */
     err_t             error;

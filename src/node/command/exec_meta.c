@@ -334,6 +334,9 @@ exec_meta_delete(struct exec_ctx *x, const struct command *c, struct reply *r)
     (exec_has(c, 'I') ? store_lock : store_lock_fields)(x->worker->ctx, c->key, c->hash, &t);
     exec_saw(x, t.found, &t.hit);
     r->code = delete_run(x->worker, c, &t, r);
+    if (r->code == RPL_DONE && !exec_has(c, 'I')) {
+        regions_queue_emptied(x->worker, c->key);
+    }
     if (r->code == RPL_NOT_FOUND) {
         exec_unlock_absent(x, &t);
         refill_deleted(x->worker, c);

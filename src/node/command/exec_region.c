@@ -172,7 +172,7 @@ key_delete(struct exec_ctx *x, const struct command *c, struct reply *r)
     r->code = RPL_DONE;
 }
 
-/* This node's agent carries it out, and the node is not in sync until it has. */
+/* This node's agent carries it out, and holds the region's mark until it has. */
 static void
 prefix_delete(struct worker *w, const struct command *c)
 {
@@ -180,7 +180,9 @@ prefix_delete(struct worker *w, const struct command *c)
     uint64_t version = c->meta.new_cas;
 
     if (pool_of(w, prefix, version != 0 ? POOL_REGIONS_WRITES : POOL_REGIONS_DELETES)) {
-        regions_queue(w, (struct region_entry){ .step = REGION_STEP_WALK, .version = version },
+        regions_queue(w,
+                      (struct region_entry){
+                          .step = REGION_STEP_WALK, .version = version, .stamp = c->initial },
                       prefix);
     }
 }

@@ -1,6 +1,7 @@
 #include "node/command/walk_step.h"
 #include "base/num.h"
 #include "encoding/glob.h"
+#include "node/command/tenant_link.h"
 #include "node/core/refill.h"
 #include "node/core/regions.h"
 #include "node/core/tenant.h"
@@ -159,6 +160,23 @@ step_note(const struct walk_step *step)
     return note;
 }
 
+/* Returns the tenant that has begun the deletion, or NULL unless its number tells that. */
+static const struct pool_tenant *
+step_writer(const struct worker *w, const struct walk_step *step)
+{
+    const struct pools *p = settings_pools(w->node->settings);
+    const struct pool_tenant *found = NULL;
+    unsigned count = 0;
+
+    for (unsigned i = 0; p != NULL && i < p->tenant_count; i++) {
+        if (tenant_link_number(p->tenant[i].name) == step->wanted) {
+            found = &p->tenant[i];
+            count++;
+        }
+    }
+    return count == 1 ? found : NULL;
+}
+
 /* Gives the store the step's entries of a scope. Returns WALK_DONE once it has all. */
 static enum walk_status
 scope_extend(struct worker *w, const struct walk_step *step, struct walk_result *ret)
@@ -169,7 +187,7 @@ scope_extend(struct worker *w, const struct walk_step *step, struct walk_result 
     for (size_t at = 0; at < step->text.len; at += sizeof note.hash) {
         memcpy(&note.hash, step->text.ptr + at, sizeof note.hash);
         if (ret->cursor == 0 && !step->is_of_region) {
-            regions_check_scope(w, note.hash);
+            regions_check_scope(w, note.hash, step_writer(w, step));
         }
         (void)prefix_sync_apply(w, &note);
         ret->cursor++;

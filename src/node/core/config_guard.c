@@ -40,6 +40,19 @@ effect_check(const struct settings *s, struct err_detail *d)
     return ERR_OK;
 }
 
+/* Any server at an address without TLS would get the password. */
+static bool
+regions_lose_tls(const struct settings *now, const struct settings *next)
+{
+    const struct settings_cluster *was = &now->cluster;
+
+    return next->given[SETTING_regions] == SETTINGS_FROM_LIVE &&
+           next->cluster.region_password_file[0] != '\0' &&
+           strstr(next->cluster.regions, "=notls:") != NULL &&
+           strstr(was->regions, "=notls:") == NULL &&
+           (was->regions[0] != '\0' || was->region_ca[0] != '\0');
+}
+
 bool
 config_guard_changes_role(const struct settings *now, const char *join)
 {
@@ -55,6 +68,10 @@ config_guard_check(struct config_guard *g, const struct settings *now, const str
 
     if (config_guard_changes_role(now, next->cluster.join)) {
         return err_set(d, ERR_DENIED, "join needs a restart to change the role of the process");
+    }
+    if (regions_lose_tls(now, next)) {
+        return err_set(d, ERR_DENIED,
+                       "regions: config set cannot turn TLS off; change the configuration");
     }
     e = e || !g->check_join ? e : g->check_join(next->cluster.join, d);
     for (unsigned i = 0; !e && i < CONFIG_GUARD_PROTECTIONS; i++) {

@@ -23,7 +23,7 @@ struct exec_trace {
     uint32_t         ttl;        /* seconds; 0: no expiry */
 };
 
-/* Only a change that a client has asked for travels to other regions. */
+/* The cause of a change, which decides whether it travels to other regions. */
 enum __attribute__((packed)) exec_origin_kind { EXEC_OF_CLIENT, EXEC_OF_MISS, EXEC_OF_REGION };
 
 /* The acknowledgements that the reply has to wait for: replica_wait.h. */

@@ -65,7 +65,7 @@ regions_queue(struct worker *w, struct region_entry e, struct slice key)
 }
 
 void
-regions_queue_change(struct worker *w, const struct store_record *r)
+regions_queue_change(struct worker *w, const struct store_record *r, bool is_miss)
 {
     const struct pool *pool = regions_pool_of(settings_pools(w->node->settings), r->key);
     bool is_gone = r->tombstone || (r->expires != 0 && r->expires <= store_seconds(w->ctx));
@@ -77,19 +77,35 @@ regions_queue_change(struct worker *w, const struct store_record *r)
                                              .version = r->version + (r->touches != 0),
                                              .bytes = (uint32_t)r->value.len },
                       r->key);
-    } else if (pool != NULL && (is_gone || (r->stale && !r->win_sent))) {
+    } else if (pool != NULL && !is_miss && (is_gone || (r->stale && !r->win_sent))) {
         regions_queue(w, (struct region_entry){ .step = REGION_STEP_DELETE }, r->key);
     }
+}
+
+void
+regions_queue_emptied(struct worker *w, struct slice key)
+{
+    if (regions_travel(w->node) && !regions_carry_writes(w->node, key)) {
+        regions_queue_change(w, &(struct store_record){ .key = key, .tombstone = true }, false);
+    }
+}
+
+/* Returns the prefix's pool if that travels, and is deleted up to the version. A NUL stands for the
+ * keys of the pool default. */
+static const struct pool *
+prefix_deleted(const struct node *n, const struct pools *p, struct slice prefix, uint64_t version)
+{
+    return store_has_flushed(n->store, prefix.len > 0 ? prefix : SLICE("\0"), version)
+               ? regions_pool_of(p, prefix)
+               : NULL;
 }
 
 static void
 prefix_queue(struct worker *w, const struct pools *p, struct slice prefix, uint64_t version)
 {
-    const struct pool *pool = regions_pool_of(p, prefix);
+    const struct pool *pool = prefix_deleted(w->node, p, prefix, version);
 
-    /* A NUL stands for the keys of the pool default. */
-    if (pool != NULL &&
-        store_has_flushed(w->node->store, prefix.len > 0 ? prefix : SLICE("\0"), version)) {
+    if (pool != NULL) {
         version = pool->regions == POOL_REGIONS_WRITES ? version : 0;
         regions_queue(w, (struct region_entry){ .step = REGION_STEP_PREFIX, .version = version },
                       prefix);
@@ -113,10 +129,10 @@ regions_queue_deletion(struct worker *w, struct slice prefix, uint64_t version)
 }
 
 void
-regions_check_scope(struct worker *w, uint64_t entry)
+regions_check_scope(struct worker *w, uint64_t entry, const struct pool_tenant *writer)
 {
     const struct pools *p = settings_pools(w->node->settings);
-    bool is_known = key_scope_length(entry) == 0;
+    bool is_known = key_scope_length(entry) == 0, may_travel = writer == NULL;
 
     if (p == NULL || !p->has_regions) {
         return;
@@ -124,9 +140,27 @@ regions_check_scope(struct worker *w, uint64_t entry)
     for (unsigned i = 0; !is_known && i < p->prefix_count; i++) {
         is_known = (entry | KEY_SCOPE_INCLUDES) == key_scope_entry(p->prefix[i].bytes, true);
     }
-    if (!is_known) {
+    for (unsigned id = 0; !may_travel && id < p->id_count; id++) {
+        may_travel = writer->right[id] == POOL_RIGHT_WRITE && p->region.right[id] != 0;
+    }
+    if (!is_known && may_travel) {
+        atomic_store(&w->node->regions->has_hidden_scope, true);
         inbox_put(w, NULL, NULL);
     }
+}
+
+bool
+regions_flush_may_travel(const struct node *n, usec_t due)
+{
+    const struct pools *p = settings_pools(n->settings);
+    uint64_t version = store_version_at(n->store, due - USEC_PER_SEC);
+    bool may =
+        atomic_load(&n->regions->has_hidden_scope) || prefix_deleted(n, p, SLICE(""), version);
+
+    for (unsigned i = 0; !may && p != NULL && i < p->prefix_count; i++) {
+        may = prefix_deleted(n, p, p->prefix[i].bytes, version) != NULL;
+    }
+    return may;
 }
 
 /* -- reports ----------------------------------------------------------------------------------- */

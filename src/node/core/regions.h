@@ -53,9 +53,10 @@ struct regions {
     struct buf members;      /* of struct regions_member; only the agent adds and removes them */
     unsigned closed_reports; /* pongs since the report has is_closed */
 
-    _Atomic uint64_t check_until; /* see node/region/region_marks.h */
-    _Atomic uint64_t view_seen;   /* the agent uses no earlier view; 0: there is no agent */
-    usec_t log_at;                /* of the maintenance thread */
+    _Atomic uint64_t check_until;  /* see node/region/region_marks.h */
+    _Atomic uint64_t view_seen;    /* the agent uses no earlier view; 0: there is no agent */
+    _Atomic bool has_hidden_scope; /* regions_check_scope() has met a prefix within a pool */
+    usec_t log_at;                 /* of the maintenance thread */
     struct regions_inbox inbox[NODE_WORKERS_MAX];
 };
 
@@ -67,14 +68,22 @@ size_t regions_queue_limit(const struct node *n);
 
 /* These run in the worker's thread, and have no effect on a node without regions. */
 void regions_queue(struct worker *w, struct region_entry e, struct slice key);
-/* Queues a client's change, as far as its pool lets it travel. Call it if regions_travel(). */
-void regions_queue_change(struct worker *w, const struct store_record *r);
+/* Queues a client's change, as far as its pool lets it travel. Call it if regions_travel().
+ * is_miss: r is the tombstone of a write that has found no key. It is no delete. */
+void regions_queue_change(struct worker *w, const struct store_record *r, bool is_miss);
+/* Queues a delete that has left an empty value, if the key's pool sends only deletes. */
+void regions_queue_emptied(struct worker *w, struct slice key);
 /* Queues the deletion of the keys with a prefix, which the store has applied. With an empty prefix,
  * it queues each pool's prefix that is deleted up to that version. */
 void regions_queue_deletion(struct worker *w, struct slice prefix, uint64_t version);
 /* Takes the first entry of a scope (types/key_scope.h) that is being deleted. If that is a prefix
- * within a pool, the node has only its hash, and leaves the deletion to a comparison. */
-void regions_check_scope(struct worker *w, uint64_t entry);
+ * within a pool, the node has only its hash, and leaves the deletion to a comparison. writer: the
+ * tenant's rights, or NULL. */
+void regions_check_scope(struct worker *w, uint64_t entry, const struct pool_tenant *writer);
+
+/* True if a delayed flush that was due at this time may have deleted keys that travel. Any thread.
+ */
+bool regions_flush_may_travel(const struct node *n, usec_t due);
 
 /* Writes this node's report into a member's pong. Returns its bytes, or 0. Any thread. */
 size_t regions_write_report(struct node *n, char *out);
@@ -104,4 +113,14 @@ regions_pool_of(const struct pools *p, struct slice key)
         p != NULL ? &p->pool[key.len > 0 ? pools_id_of(p, key) : POOLS_DEFAULT] : NULL;
 
     return pool != NULL && pool->regions != POOL_REGIONS_NONE ? pool : NULL;
+}
+
+/* True if the key's changes travel with their values. */
+static inline bool
+regions_carry_writes(const struct node *n, struct slice key)
+{
+    const struct pool *pool =
+        regions_travel(n) ? regions_pool_of(settings_pools(n->settings), key) : NULL;
+
+    return pool != NULL && pool->regions == POOL_REGIONS_WRITES;
 }

@@ -7,9 +7,10 @@
 
 #include <stdlib.h>
 
-#define DRAIN_EVERY (5 * USEC_PER_MSEC) /* so that changes travel in batches */
-#define DRAIN_IDLE  (25 * USEC_PER_MSEC)
-#define MARKS_EVERY (50 * USEC_PER_MSEC)
+#define DRAIN_EVERY    (5 * USEC_PER_MSEC) /* so that changes travel in batches */
+#define DRAIN_IDLE     (25 * USEC_PER_MSEC)
+#define MARKS_EVERY    (50 * USEC_PER_MSEC)
+#define REPEATS_FACTOR 4u
 
 struct region_agent {
     struct store_ctx *ctx;
@@ -135,8 +136,9 @@ list_adopt(struct region_agent *a, const struct region_list *list)
     m->unheard = 0;
     setup_changed(a);
     if (list->count == 0) {
-        *m = (struct region_marks){ 0 };
-        store_set_region_marks(a->in.node->store, (struct store_region_marks){ 0 });
+        /* `since` stays, so that a region that is added again brings no deleted key back. */
+        *m = (struct region_marks){ .own.since = m->own.since };
+        store_set_region_marks(a->in.node->store, (struct store_region_marks){ 0, m->own.since });
         store_hold_removals(a->in.node->store, UINT64_MAX);
     }
 }
@@ -169,10 +171,13 @@ settings_follow(struct region_agent *a)
 
 /* -- changes ----------------------------------------------------------------------------------- */
 
+/* The own region's queue takes the repeats, which pile up for a whole lag in any case. */
 static size_t
-link_limit(const struct region_agent *a)
+link_limit(const struct region_agent *a, unsigned link)
 {
-    return regions_queue_limit(a->in.node) / a->in.count;
+    size_t limit = regions_queue_limit(a->in.node);
+
+    return link == 0 ? REPEATS_FACTOR * limit : limit / (a->in.count - 1);
 }
 
 /* Each region repeats its own deletes, and those that it has got. So no cut delays that. */
@@ -188,9 +193,10 @@ repeat_add(struct region_agent *a, struct region_entry e, const char *key)
     e.step = e.step == REGION_STEP_DELETE || e.step == REGION_STEP_AGAIN ? REGION_STEP_AGAIN
                                                                          : REGION_STEP_WALK;
     e.stamp = store_version_of_time(store_time_of(a->context.clock) + pool->lag);
-    if (a->repeat_bytes > link_limit(a) ||
+    if (a->repeat_bytes > link_limit(a, 0) ||
         !region_queue_put(&a->repeats[pool - p->pool], &e, key)) {
         a->link[0].has_lost = true;
+        a->in.repeats_lost_at = a->in.now;
     } else {
         a->repeat_bytes += sizeof e + e.key_len;
     }
@@ -209,7 +215,7 @@ repeats_release(struct region_agent *a, bool hands_over)
                 e.step = e.step == REGION_STEP_AGAIN ? REGION_STEP_DELETE : REGION_STEP_PREFIX;
             }
             e.stamp = a->in.clock - 1;
-            region_link_queue(&a->link[0], &e, key, link_limit(a));
+            region_link_queue(&a->link[0], &e, key, link_limit(a, 0));
             a->repeat_bytes -= sizeof e + e.key_len;
             region_queue_pop(&a->repeats[id]);
         }
@@ -221,18 +227,18 @@ entry_route(struct region_agent *a, struct region_entry e, const char *key)
 {
     bool stays = e.step == REGION_STEP_AGAIN || e.step == REGION_STEP_WALK;
 
-    /* A check holds the mark at its sender's. With the as_of, marks would lower each other forever.
-     */
-    e.stamp = e.step == REGION_STEP_JUDGE && e.stamp != 0
+    /* Work from another region holds the mark at its sender's. With the as_of itself, marks would
+     * lower each other forever. */
+    e.stamp = e.stamp != 0
                   ? store_version_of_time(store_time_of(num_min_u64(e.stamp, a->in.clock)) +
                                           REGION_MARK_MARGIN)
                   : UINT64_MAX;
     e.stamp = num_min_u64(e.stamp, a->in.clock - 1);
     for (unsigned i = 1; !stays && i < a->in.count; i++) {
-        region_link_queue(&a->link[i], &e, key, link_limit(a));
+        region_link_queue(&a->link[i], &e, key, link_limit(a, i));
     }
     if (e.step == REGION_STEP_WALK) {
-        region_link_queue(&a->link[0], &e, key, link_limit(a));
+        region_link_queue(&a->link[0], &e, key, link_limit(a, 0));
     }
     if (stays || e.step == REGION_STEP_DELETE || e.step == REGION_STEP_PREFIX) {
         repeat_add(a, e, key);
@@ -265,7 +271,8 @@ inboxes_drain(struct region_agent *a)
         }
     }
     /* No command runs when a delayed flush applies, so only a comparison can carry it. */
-    has_lost |= a->context.now >= a->flush_due;
+    has_lost |=
+        a->context.now >= a->flush_due && regions_flush_may_travel(a->in.node, a->flush_due);
     a->flush_due = store_flush_due(a->ctx);
     region_marks_owe(&a->marks, has_lost ? REGION_OWES_LOSS : REGION_OWES_NOTHING);
 }

@@ -41,18 +41,6 @@ listing_add(void *arg, const struct store_record *r)
     }
 }
 
-/* Returns the longest lag of the pools that travel in that way; -1 if there is none. */
-static usec_t
-lag_max(const struct pools *p, enum pool_regions way)
-{
-    usec_t lag = -1;
-
-    for (unsigned id = 0; p != NULL && id < p->id_count; id++) {
-        lag = p->pool[id].regions == way && p->pool[id].lag > lag ? p->pool[id].lag : lag;
-    }
-    return lag;
-}
-
 /* Returns false if the comparison has to pause. */
 static bool
 pace_allows(struct region_compare *c, const struct region_marks_input *in,
@@ -116,7 +104,7 @@ region_compare_step(struct region_compare *c, struct region_marks *m,
     }
     if (c->pass == REGION_PASS_DUE && in->now >= c->due_at && region_marks_may_compare(m) &&
         region_link_is_up(l) && region_marks_agree(in, link)) {
-        bool has_writes = link != 0 && lag_max(p, POOL_REGIONS_WRITES) >= 0;
+        bool has_writes = link != 0 && region_marks_lag(p, POOL_REGIONS_WRITES) >= 0;
 
         *c = (struct region_compare){ .pass = has_writes ? REGION_PASS_WRITES : REGION_PASS_LAG,
                                       .gap = m->own.gap,
@@ -126,7 +114,7 @@ region_compare_step(struct region_compare *c, struct region_marks *m,
                                       .count = c->count + 1 };
     }
     if (c->pass == REGION_PASS_LAG) {
-        usec_t lag = lag_max(p, POOL_REGIONS_DELETES);
+        usec_t lag = region_marks_lag(p, POOL_REGIONS_DELETES);
 
         c->pass = lag < 0                                         ? REGION_PASS_END
                   : in->clock > version_after(c->lost_until, lag) ? REGION_PASS_DELETES
@@ -144,7 +132,8 @@ unsigned
 region_compare_percent(const struct region_compare *c, const struct node *n)
 {
     const struct pools *p = settings_pools(n->settings);
-    bool has_both = lag_max(p, POOL_REGIONS_WRITES) >= 0 && lag_max(p, POOL_REGIONS_DELETES) >= 0;
+    bool has_both = region_marks_lag(p, POOL_REGIONS_WRITES) >= 0 &&
+                    region_marks_lag(p, POOL_REGIONS_DELETES) >= 0;
     unsigned percent = c->cursor != 0 ? store_scan_percent(n->store, c->cursor) : 0;
 
     if (c->pass == REGION_PASS_DUE) {

@@ -107,10 +107,11 @@ static uint64_t
 job_as_of(const struct region_link *l, const struct region_job *j, struct slice key)
 {
     const struct pool *pool = regions_pool_of(settings_pools(l->context->node->settings), key);
-    uint64_t mark = j->kind == REGION_JOB_CHECK ? j->entry.stamp : l->context->mark;
+    bool is_prefix = j->entry.step == REGION_STEP_PREFIX;
+    uint64_t mark = j->kind == REGION_JOB_CHECK || is_prefix ? j->entry.stamp : l->context->mark;
 
     return store_version_of_time(store_time_of(mark) - REGION_MARK_MARGIN -
-                                 (pool != NULL ? pool->lag : 0));
+                                 (pool != NULL && !is_prefix ? pool->lag : 0));
 }
 
 /* r: the record of a STORE or a KEEP, or else NULL. */
@@ -120,7 +121,7 @@ job_ask(struct region_link *l, struct region_job *j, const struct record *r)
     const struct region_entry *e = &j->entry;
     struct region_link_side *side = &l->side[steps[e->step].side];
     struct record record = r != NULL ? *r : (struct record){ .touches = e->touches };
-    bool has_as_of = r != NULL || e->step == REGION_STEP_JUDGE;
+    bool has_as_of = r != NULL || e->step == REGION_STEP_JUDGE || e->step == REGION_STEP_PREFIX;
     size_t before = side->conn.out.len;
 
     record.key = slice_of(j->key, e->key_len);

@@ -241,6 +241,17 @@ progress_sum(struct region_marks *m, const struct region_marks_input *in, struct
 
 /* -- the mark ---------------------------------------------------------------------------------- */
 
+usec_t
+region_marks_lag(const struct pools *p, enum pool_regions way)
+{
+    usec_t lag = -1;
+
+    for (unsigned id = 0; p != NULL && id < p->id_count; id++) {
+        lag = p->pool[id].regions == way && p->pool[id].lag > lag ? p->pool[id].lag : lag;
+    }
+    return lag;
+}
+
 bool
 region_marks_agree(const struct region_marks_input *in, unsigned link)
 {
@@ -268,7 +279,7 @@ mark_move(struct region_marks *m, const struct region_marks_input *in)
     for (unsigned i = 1; i < in->count; i++) {
         const struct region_link *l = &in->link[i];
         uint64_t until =
-            num_min_u64(l->received_until, num_min_u64(m->own.sent[0], m->own.sent[i]));
+            num_min_u64(l->received_until, num_min_u64(m->all.sent[0], m->own.sent[i]));
 
         if (until != 0 && m->lacking == 0 && region_marks_are_level(m, in, i)) {
             m->synced_until[i] = until;
@@ -282,7 +293,12 @@ mark_move(struct region_marks *m, const struct region_marks_input *in)
     m->own.mark = advances ? num_max_u64(synced, lowest) : lowest;
     store_set_region_marks(in->node->store,
                            (struct store_region_marks){ m->own.mark, m->own.since });
-    store_hold_removals(in->node->store, num_min_u64(hold, m->own.mark));
+    /* A question about a pool with deletes reaches back by its lag. */
+    usec_t lag = region_marks_lag(settings_pools(in->node->settings), POOL_REGIONS_DELETES);
+
+    store_hold_removals(
+        in->node->store,
+        store_version_of_time(store_time_of(num_min_u64(hold, m->own.mark)) - (lag > 0 ? lag : 0)));
 }
 
 bool

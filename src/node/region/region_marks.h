@@ -57,11 +57,14 @@ struct region_marks_input {
     uint64_t names, pools; /* digests */
     uint64_t clock;        /* all earlier changes are in the queues of the links */
     usec_t now;
+    usec_t repeats_lost_at; /* when a delete last found no room for its repeat; 0: never */
 };
 
 void region_marks_owe(struct region_marks *m, enum region_debt debt);
 /* Takes the news of members and regions. Returns true if the members have changed. */
 bool region_marks_step(struct region_marks *m, const struct region_marks_input *in);
+/* Returns the longest lag of the pools that travel in that way; -1 if there is none. */
+usec_t region_marks_lag(const struct pools *p, enum pool_regions way);
 /* True if the link's region has the same regions and pools as this node. */
 bool region_marks_agree(const struct region_marks_input *in, unsigned link);
 /* True if neither side of the link has to compare. */

@@ -1,11 +1,13 @@
 #include "node/region/region_rows.h"
+#include "base/num.h"
 #include "cluster/view.h"
 #include "store/store_replication.h"
 
 #include <stdio.h>
 
-#define BLIP   (2 * USEC_PER_SEC) /* a failover or a restart of a gateway takes as long */
-#define BEHIND (5 * USEC_PER_SEC)
+#define BLIP          (2 * USEC_PER_SEC) /* a failover or a restart of a gateway takes as long */
+#define BEHIND        (5 * USEC_PER_SEC)
+#define REPEATS_SHOWN (60 * USEC_PER_SEC)
 
 static enum region_state
 row_say(struct regions_row *row, enum region_state state, const char *reason)
@@ -42,6 +44,11 @@ state_of(const struct region_marks *m, const struct region_marks_input *in, unsi
     if (l->status_at == 0) {
         return row_say(row, REGION_UNKNOWN, m->has_begun ? "no answer yet" : "this node starts");
     }
+    if (!region_marks_are_level(m, in, link) && in->repeats_lost_at != 0 &&
+        in->now - in->repeats_lost_at < REPEATS_SHOWN) {
+        return row_say(row, REGION_COMPARING,
+                       "too many deletes within their lag; shorten it, or raise memory_limit");
+    }
     if (!region_marks_are_level(m, in, link)) {
         bool waits = m->debt != REGION_OWES_NOTHING || m->is_moved;
 
@@ -62,7 +69,7 @@ region_rows_make(const struct region_marks *m, const struct region_marks_input *
                                .gaps = c->count,
                                .sent_bytes = l->sent_bytes,
                                .received_bytes = l->received_bytes,
-                               .sent = m->all.sent[link],
+                               .sent = num_min_u64(m->all.sent[link], m->all.sent[0]),
                                .checked = m->all.checked[link] };
 
     memcpy(row.name, l->region.name, sizeof row.name);

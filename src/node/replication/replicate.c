@@ -1,7 +1,6 @@
 #include "node/replication/replicate.h"
 #include "cluster/view_quorum.h"
 #include "node/core/overload_log.h"
-#include "node/core/regions.h"
 #include "node/peer/peers.h"
 #include "node/replication/copies/copy_role.h"
 #include "node/replication/copies/key_heat.h"
@@ -243,8 +242,8 @@ send_to_replicas(struct exec_ctx *x, const struct store_txn *t, const struct sto
     uint16_t target[VIEW_REPLICAS_MAX];
     unsigned n = view_replicas(w->view, t->key, t->hash, target);
 
-    if (regions_travel(w->node) && x->acks.origin == EXEC_OF_CLIENT) {
-        regions_queue_change(w, record);
+    if (regions_travel(w->node) && x->acks.origin != EXEC_OF_REGION) {
+        regions_queue_change(w, record, x->acks.origin == EXEC_OF_MISS);
     }
     r.request = x->request;
     r.known = is_touch;

@@ -16,6 +16,7 @@
 #pragma once
 #include "node/core/exec_ctx.h"
 #include "node/core/refill.h"
+#include "node/core/regions.h"
 #include "store/store.h"
 #include "store/store_replication.h"
 #include "types/command.h"
@@ -55,7 +56,7 @@ replicate_unlock(struct exec_ctx *x, struct store_txn *t)
 
 /* The same for a command that changes only the expiry time, or marks. Unless it ends the key, its
  * miss spares a session that only an absent node has. A store that has been full may have evicted
- * the key while a replica keeps it, so there each miss counts. */
+ * the key while a replica keeps it, so there each miss counts, unless other regions have the key. */
 static inline void
 replicate_unlock_touched(struct exec_ctx *x, struct store_txn *t, bool ends_key)
 {
@@ -64,7 +65,9 @@ replicate_unlock_touched(struct exec_ctx *x, struct store_txn *t, bool ends_key)
         replicate_touch(x, t);
     } else if (__builtin_expect(x->worker->replicates, 0) && ends_key && !t->old) {
         replicate_miss(x, t, true);
-    } else if (t->old || ends_key || store_has_been_full(store_of(t->ctx))) {
+    } else if (t->old || ends_key ||
+               (store_has_been_full(store_of(t->ctx)) &&
+                !regions_carry_writes(x->worker->node, t->key))) {
         replicate_unlock(x, t);
     } else {
         store_unlock(t);

@@ -13,8 +13,8 @@ Test(walk_codec, step_is_read_as_written_unless_it_is_cut_or_lacks_its_prefix)
 
     cr_assert(walk_codec_read_step(slice_of(out, len), &read));
     cr_expect(read.action == WALK_APPLY && read.is_dry_run && read.wanted == 7 && read.ring == 8 &&
-              read.cursor == 9 && read.version == 10 && slice_is(read.text, "p") && read.may_raise &&
-              read.is_of_region);
+              read.cursor == 9 && read.version == 10 && slice_is(read.text, "p") &&
+              read.may_raise && read.is_of_region);
     while (len-- > 0) {
         cr_expect(!walk_codec_read_step(slice_of(out, len), &read), "%zu bytes", len);
     }
