@@ -384,8 +384,10 @@ void store_hold_removals(struct store *s, uint64_t version);
 /* True if a flush or a deletion by prefix covers that version of the key. */
 bool store_has_flushed(const struct store *s, struct slice key, uint64_t version);
 /* Judges another region's record of a key that has no value here. MISSING: it is current. PURGED: a
- * newer one was removed, or may have been since r->as_of. REFUSED: an earlier flush covers it. */
-enum store_merged store_judge_absent(struct store *s, const struct store_record *r);
+ * newer one was removed, or may have been since r->as_of. REFUSED: a flush covers it that
+ * is older than that, or than flushes_from. */
+enum store_merged store_judge_absent(struct store *s, const struct store_record *r,
+                                     uint64_t flushes_from);
 
 /* -- a node that was alone joins a cluster: lone_life.c; any thread, unless noted -------------- */
 

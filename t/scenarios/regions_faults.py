@@ -255,6 +255,30 @@ def regions_and_pools_are_added_and_removed():
                "no region has a session that another has deleted meanwhile")
 
 
+def flush_of_an_outsider_costs_no_session():
+    with Regions("eu", "us", "ap", nodes=2) as r:
+        for keeps_setting in True, False:
+            fill(r)
+            for name in ("eu", "us"):
+                configure(r[name], regions=r.others(name, ("eu", "us")))
+            configure(r["ap"], regions=r.others("ap") if keeps_setting else "")
+            tap.ok(r.sync("eu", "us"), "a region is removed")
+            tap.is_(r["ap"].node(0).once(b"flush_all\r\n"), b"OK\r\n", "and flushed")
+            asked = sent(r["ap"])
+            tap.ok(not keeps_setting or poll(lambda: all(
+                now >= was + 20 for now, was in zip(sent(r["ap"]), asked))), "it asks again")
+            for name in r.names:
+                configure(r[name], regions=r.others(name))
+            tap.ok(r.sync(), "it is added again")
+            tap.is_(set(read(r["eu"], SESSIONS) + read(r["us"], SESSIONS)), {b"old"},
+                    "the others have all sessions")
+
+
+def sent(region):
+    return [int(value) for node in region.running() for key, value in rows_of(node).items()
+            if key.endswith(":sent_bytes")]
+
+
 def wrong_settings_are_named():
     with Regions("eu", "us", "ap") as r, Cluster(1) as plain:
         port = {name: r[name].node(0).port for name in r.names}
@@ -335,6 +359,6 @@ if __name__ == "__main__":
              values_come_from_flash, value_that_does_not_fit_removes_the_older_one,
              delayed_flush_travels, flush_of_a_team_that_stays_at_home_needs_no_comparison,
              touch_that_misses_in_a_full_region_costs_no_session,
-             regions_and_pools_are_added_and_removed,
+             regions_and_pools_are_added_and_removed, flush_of_an_outsider_costs_no_session,
              wrong_settings_are_named, node_without_the_setting_is_named,
              login_reaches_only_the_pools_that_travel])

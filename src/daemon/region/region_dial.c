@@ -41,7 +41,7 @@ dial_run(struct region_dial *dial)
                                 &dial->why);
 
     connector_close(&way);
-    return e == ERR_IO && strstr(dial->why.text, ": TLS: ") != NULL ? ERR_DENIED : e;
+    return e == ERR_IO && strstr(dial->why.text, "certificate") != NULL ? ERR_DENIED : e;
 }
 
 static void *

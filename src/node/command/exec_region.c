@@ -95,13 +95,20 @@ record_reply(struct worker *w, const struct command *c, const struct store_recor
     }
 }
 
+/* A flush from before the other regions listed this one must not cost them a key. */
+static enum store_merged
+absence_judge(const struct worker *w, const struct store_record *r)
+{
+    return store_judge_absent(w->node->store, r, atomic_load(&w->node->regions->unlisted_until));
+}
+
 /* A refill can hide a delete, so any later record or removal counts. */
 static enum reply_code
 judge_deletes(struct worker *w, const struct command *c)
 {
     struct store_record probe = { .key = c->key, .version = as_of(w, c), .as_of = as_of(w, c) };
-    bool is_unchanged = record_find(w, c).version < probe.version &&
-                        store_judge_absent(w->node->store, &probe) == STORE_MISSING;
+    bool is_unchanged =
+        record_find(w, c).version < probe.version && absence_judge(w, &probe) != STORE_PURGED;
 
     return is_unchanged ? RPL_DONE : RPL_EXISTS;
 }
@@ -126,7 +133,7 @@ judge_writes(struct worker *w, const struct command *c, struct reply *r)
     } else if (held.version != 0 && !held.tombstone) {
         r->code = RPL_NOT_FOUND;
     } else {
-        enum store_merged verdict = store_judge_absent(s, &theirs);
+        enum store_merged verdict = absence_judge(w, &theirs);
         /* It would evict a key that this region uses. */
         bool lacks_room = store_is_full(s) && !store_pool_is_reserved(s, c->key) &&
                           worker_level_of(w, c->key) == WRITE_LEVEL_ONE;

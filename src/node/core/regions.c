@@ -195,7 +195,7 @@ regions_take_report(struct node *n, node_id from, struct slice bytes)
         if (m->id == from && has_report && report.run == m->run) {
             m->report = report;
         } else if (m->id == from && !has_report) {
-            m->report.digest = 0;
+            m->report = (struct region_report){ 0 };
         }
     }
     spin_unlock(&r->lock);

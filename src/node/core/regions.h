@@ -53,10 +53,11 @@ struct regions {
     struct buf members;      /* of struct regions_member; only the agent adds and removes them */
     unsigned closed_reports; /* pongs since the report has is_closed */
 
-    _Atomic uint64_t check_until;  /* see node/region/region_marks.h */
-    _Atomic uint64_t view_seen;    /* the agent uses no earlier view; 0: there is no agent */
-    _Atomic bool has_hidden_scope; /* regions_check_scope() has met a prefix within a pool */
-    usec_t log_at;                 /* of the maintenance thread */
+    _Atomic uint64_t check_until;    /* see node/region/region_marks.h */
+    _Atomic uint64_t unlisted_until; /* no other region has listed this one then */
+    _Atomic uint64_t view_seen;      /* the agent uses no earlier view; 0: there is no agent */
+    _Atomic bool has_hidden_scope;   /* regions_check_scope() has met a prefix within a pool */
+    usec_t log_at;                   /* of the maintenance thread */
     struct regions_inbox inbox[NODE_WORKERS_MAX];
 };
 

@@ -28,6 +28,7 @@ struct region_agent {
     usec_t flush_due; /* of a delayed flush */
     uint64_t view_number;
     bool has_served;
+    bool was_alone; /* the node has served without other regions */
 };
 
 struct region_agent *
@@ -45,6 +46,7 @@ region_agent_new(struct node *n)
     a->marks.own.mark = saved.mark;
     a->marks.own.since = saved.since;
     a->flush_due = INT64_MAX;
+    a->was_alone = n->view != NULL && view_is_serving(n->view);
     a->ctx = store_ctx_new(n->store, &a->metrics);
     if (a->ctx == NULL) {
         free(a);
@@ -125,6 +127,11 @@ list_adopt(struct region_agent *a, const struct region_list *list)
         }
         return;
     }
+    /* Without other regions, it has flushed only itself. */
+    if (a->was_alone) {
+        atomic_store(&a->in.node->regions->unlisted_until, a->context.clock);
+    }
+    a->was_alone = list->count == 0;
     links_free(a);
     for (; a->in.count < list->count; a->in.count++) {
         region_link_init(&a->link[a->in.count], &list->entry[a->in.count], &a->context);

@@ -16,7 +16,7 @@
 struct region_agent;
 struct view;
 
-/* Call once the node has loaded its files. Returns NULL if out of memory. */
+/* Call in the main thread, once the node has loaded its files. Returns NULL if out of memory. */
 struct region_agent *region_agent_new(struct node *n);
 /* NULL is allowed. */
 void region_agent_free(struct region_agent *a);

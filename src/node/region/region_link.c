@@ -196,6 +196,9 @@ status_take(struct region_link *l, const struct region_status *s)
     usec_t off = clock_offset(
         l, num_max_u64(num_max_u64(s->clock, s->mark), num_max_u64(s->gap, s->lost_until)));
 
+    if (s->name[0] == '\0' || (!s->knows_sender && strcmp(s->name, l->region.name) == 0)) {
+        l->unlisted_until = l->asked_clock;
+    }
     if (s->name[0] == '\0') {
         trouble_note(l, REGION_REFUSED, "a node there lacks the setting regions");
     } else if (strcmp(s->name, l->context->name) == 0) {
@@ -484,7 +487,11 @@ region_link_send(struct region_link *l)
         if (j == NULL) {
             return;
         }
-        job_ask(l, j, NULL);
+        if (j->entry.step == REGION_STEP_PREFIX && j->entry.stamp < l->unlisted_until) {
+            job_end(l, j);
+        } else {
+            job_ask(l, j, NULL);
+        }
     }
 }
 

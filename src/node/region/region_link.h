@@ -68,6 +68,7 @@ struct region_link {
     bool was_away;               /* before that status */
     usec_t status_at, ask_at, asked_at;
     uint64_t asked_clock;
+    uint64_t unlisted_until; /* the region has not listed this one then, and gets no older flush */
     uint64_t received_until; /* status.sent, but not ahead by this node's clock; 0: unknown */
     usec_t round_trip, round_trip_min;
     usec_t clock_behind;       /* the region's clock, by that status; 0: it is not */

@@ -3,6 +3,7 @@
 #include "base/num.h"
 #include "cluster/isolation.h"
 #include "node/stats/sync_verdict.h"
+#include "store/store_raise.h"
 #include "store/store_replication.h"
 
 #include <assert.h>
@@ -273,7 +274,7 @@ region_marks_are_level(const struct region_marks *m, const struct region_marks_i
 static void
 mark_move(struct region_marks *m, const struct region_marks_input *in)
 {
-    uint64_t synced = UINT64_MAX, lowest = m->all.mark, hold = UINT64_MAX;
+    uint64_t synced = UINT64_MAX, lowest = m->all.mark, hold = UINT64_MAX, unlisted = UINT64_MAX;
     bool advances = m->lacking == 0 && !m->is_moved;
 
     for (unsigned i = 1; i < in->count; i++) {
@@ -289,7 +290,9 @@ mark_move(struct region_marks *m, const struct region_marks_input *in)
         synced = num_min_u64(synced, m->synced_until[i]);
         lowest = lowest_known(lowest, l->status.mark);
         hold = num_min_u64(hold, l->status.hold);
+        unlisted = num_min_u64(unlisted, l->unlisted_until);
     }
+    store_raise(&in->node->regions->unlisted_until, unlisted);
     m->own.mark = advances ? num_max_u64(synced, lowest) : lowest;
     store_set_region_marks(in->node->store,
                            (struct store_region_marks){ m->own.mark, m->own.since });

@@ -107,12 +107,12 @@ __wrap_replicate_delete(struct exec_ctx *x, struct store_txn *t)
 __typeof__(regions_queue_change) __real_regions_queue_change, __wrap_regions_queue_change;
 
 void
-__wrap_regions_queue_change(struct worker *w, const struct store_record *r)
+__wrap_regions_queue_change(struct worker *w, const struct store_record *r, bool is_miss)
 {
     record_show(w->node->store, r, -1);
     if (!(mutant_current == MUTANT_ABSENT && is_absent) &&
         !(mutant_current == MUTANT_UNTOUCHED && r->touches != 0)) {
-        __real_regions_queue_change(w, r);
+        __real_regions_queue_change(w, r, is_miss);
     }
 }
 
@@ -205,7 +205,8 @@ __wrap_region_link_list(struct region_link *l, const struct region_entry *e, con
 __typeof__(store_judge_absent) __real_store_judge_absent, __wrap_store_judge_absent;
 
 enum store_merged
-__wrap_store_judge_absent(struct store *s, const struct store_record *r)
+__wrap_store_judge_absent(struct store *s, const struct store_record *r, uint64_t flushes_from)
 {
-    return mutant_current == MUTANT_NOTELESS ? STORE_MISSING : __real_store_judge_absent(s, r);
+    return mutant_current == MUTANT_NOTELESS ? STORE_MISSING
+                                             : __real_store_judge_absent(s, r, flushes_from);
 }
