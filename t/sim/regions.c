@@ -26,6 +26,7 @@
 static const unsigned mutant_seeds[MUTANTS] = {
     [MUTANT_PAIRED] = 6,
     [MUTANT_UNCHECKED] = 7,
+    [MUTANT_EVICTED] = 80,
     [MUTANT_UNTOUCHED] = 8,
 };
 
@@ -86,6 +87,7 @@ known_seeds_run(void)
     } rows[] = {
         { 109, "a node with a slow clock declared a gap below its saved mark" },
         { 200054, "a late status lowered the marks" },
+        { 90, "deletions by prefix failed one after the other beside a dead node" },
         { 200010, "the start of an agent made the versions jump ahead" },
     };
 

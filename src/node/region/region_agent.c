@@ -294,7 +294,7 @@ marks_publish(struct region_agent *a)
             region_link_queued(&a->link[i]) > 0 || a->link[i].is_full || (m->unheard >> i & 1);
         bool is_down = i != 0 && !region_link_is_up(&a->link[i]);
 
-        is_idle &= !has_rest || is_down;
+        is_idle &= (!has_rest || is_down) && !a->link[i].has_lost;
         m->own.unsent |= (uint8_t)((has_rest && is_down) << i);
         row[i] = region_rows_make(m, &a->in, i, &a->compare[i]);
         status = i == 0 ? region_marks_status(m, &a->in) : status;

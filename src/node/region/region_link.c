@@ -15,6 +15,7 @@
 #define RETRY_AFTER   (200 * USEC_PER_MSEC)
 #define DIAL_AFTER    USEC_PER_SEC /* unless the connection has just worked */
 #define SILENCE_MAX   (5 * USEC_PER_SEC)
+#define WALK_AFTER    (15 * USEC_PER_SEC)
 #define AWAY_AFTER    (2 * USEC_PER_SEC)
 
 struct region_job {
@@ -261,6 +262,9 @@ job_take_error(struct region_link *l, struct region_job *j, struct slice line)
     if (step == REGION_STEP_WALK) {
         l->has_lost = true; /* a comparison deletes the keys one by one */
         job_end(l, j);
+        /* Each of the next ones would take seconds to fail, and hold up the repeated deletes. */
+        l->walk_at = l->context->now + WALK_AFTER;
+        l->side[REGION_THERE].conn.state = REGION_CONN_FAILED;
     } else if (steps[step].verb == REGION_VERB_STORE && error_refuses_value(line)) {
         job_continue(l, j, step == REGION_STEP_STORE ? REGION_STEP_ERASE : REGION_STEP_DROP);
     } else {
@@ -483,7 +487,12 @@ region_link_send(struct region_link *l)
         if (j == NULL) {
             return;
         }
-        job_ask(l, j, NULL);
+        if (j->entry.step == REGION_STEP_WALK && l->context->now < l->walk_at) {
+            l->has_lost = true;
+            job_end(l, j);
+        } else {
+            job_ask(l, j, NULL);
+        }
     }
 }
 

@@ -57,8 +57,9 @@ struct region_link {
     unsigned jobs[REGION_JOB_KINDS];
     size_t asked_bytes; /* about those of the commands that await replies */
     usec_t retry_at;
-    bool is_full;  /* it drops changes until it has sent all earlier ones */
-    bool has_lost; /* the agent is to declare a gap, and clears it */
+    usec_t walk_at; /* a deletion by prefix has failed, so comparisons replace them until then */
+    bool is_full;   /* it drops changes until it has sent all earlier ones */
+    bool has_lost;  /* the agent is to declare a gap, and clears it */
     uint64_t sent_bytes, received_bytes;
     uint64_t listed_bytes; /* of the commands for comparisons, on either side */
 

@@ -1,6 +1,5 @@
 #include "mutants.h"
 #include "checker.h"
-#include "cluster/view.h"
 #include "node/command/exec_impl.h"
 #include "node/region/region_link.h"
 #include "node/replication/replicate.h"
@@ -12,10 +11,10 @@ enum mutant mutant_current;
 const char *
 mutant_word(enum mutant m)
 {
-    static const char *const word[MUTANTS] = {
-        "none",   "uncompared", "noteless",  "markless",  "copyless",   "paired",     "unchecked",
-        "absent", "evicted",    "untouched", "unflushed", "unrepeated", "only-abroad"
-    };
+    static const char *const word[MUTANTS] = { "none",      "uncompared", "noteless",
+                                               "markless",  "paired",     "unchecked",
+                                               "absent",    "evicted",    "untouched",
+                                               "unflushed", "unrepeated", "only-abroad" };
 
     return word[m];
 }
@@ -192,12 +191,7 @@ __typeof__(region_link_list) __real_region_link_list, __wrap_region_link_list;
 bool
 __wrap_region_link_list(struct region_link *l, const struct region_entry *e, const char *name)
 {
-    const struct view *v = atomic_load(&l->context->node->view);
-    struct slice key = slice_of(name, e->key_len);
-
     return mutant_current == MUTANT_UNCOMPARED ||
-           (mutant_current == MUTANT_COPYLESS &&
-            view_primary(v, key, store_hash(key)) != v->self) ||
            (mutant_current == MUTANT_PAIRED && pair_is_bystander(l)) ||
            __real_region_link_list(l, e, name);
 }

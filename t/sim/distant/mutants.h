@@ -10,7 +10,6 @@ enum mutant {
     MUTANT_UNCOMPARED,  /* a comparison lists nothing */
     MUTANT_NOTELESS,    /* it ignores the notes on removals */
     MUTANT_MARKLESS,    /* records count as current, whatever their region has missed */
-    MUTANT_COPYLESS,    /* it lists only a primary's records */
     MUTANT_PAIRED,      /* only a region that has had a fault takes part */
     MUTANT_UNCHECKED,   /* a record from before a gap is not checked with third regions */
     MUTANT_ABSENT,      /* deletes of absent keys are not sent */

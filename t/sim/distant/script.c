@@ -213,6 +213,18 @@ sync_await(usec_t past)
     }
 }
 
+/* New nodes wait for a member that has died while they were joining. */
+static bool
+region_serves(struct region *r)
+{
+    bool serves = false;
+
+    EACH_MACHINE (m, r) {
+        serves |= m->host.running && m->host.has_served;
+    }
+    return serves;
+}
+
 static void
 regions_calm(void)
 {
@@ -232,7 +244,7 @@ regions_settle(bool keeps_dead)
     EACH_REGION (r) {
         enum fault fault = troubles[r->index].fault;
 
-        if (!keeps_dead || r->nodes == 1 || (fault != FAULT_CRASH && fault != FAULT_POWER)) {
+        if (!keeps_dead || !region_serves(r) || (fault != FAULT_CRASH && fault != FAULT_POWER)) {
             fault_end(r);
         }
     }
