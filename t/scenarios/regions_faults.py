@@ -264,9 +264,7 @@ def flush_of_an_outsider_costs_no_session():
             configure(r["ap"], regions=r.others("ap") if keeps_setting else "")
             tap.ok(r.sync("eu", "us"), "a region is removed")
             tap.is_(r["ap"].node(0).once(b"flush_all\r\n"), b"OK\r\n", "and flushed")
-            asked = sent(r["ap"])
-            tap.ok(not keeps_setting or poll(lambda: all(
-                now >= was + 20 for now, was in zip(sent(r["ap"]), asked))), "it asks again")
+            tap.ok(not keeps_setting or asks_again(r["ap"]), "it is still refused")
             for name in r.names:
                 configure(r[name], regions=r.others(name))
             tap.ok(r.sync(), "it is added again")
@@ -274,9 +272,14 @@ def flush_of_an_outsider_costs_no_session():
                     "the others have all sessions")
 
 
-def sent(region):
-    return [int(value) for node in region.running() for key, value in rows_of(node).items()
-            if key.endswith(":sent_bytes")]
+def asks_again(region):
+    """True once each link has sent two more questions, and so has got an answer."""
+    def sent():
+        return [int(value) for node in region.running() for key, value in rows_of(node).items()
+                if key.endswith(":sent_bytes")]
+
+    before = sent()
+    return poll(lambda: all(now >= was + 20 for now, was in zip(sent(), before)))
 
 
 def wrong_settings_are_named():
@@ -284,7 +287,7 @@ def wrong_settings_are_named():
         port = {name: r[name].node(0).port for name in r.names}
         for address, words in ((port["ap"], "leads to region ap"), (port["eu"], "own address"),
                                (plain.node(0).port, "lacks the setting regions")):
-            configure(r["eu"], regions="%s,us=notls:127.0.0.1:%d" % (r.others("eu", ["ap"]), address))
+            configure(r["eu"], regions=r.others("eu", ["ap"]) + ",us=notls:127.0.0.1:%d" % address)
             tap.ok(says(r, "eu", "us", "refused", words), words, r.states("eu", "us"))
         write(r["eu"], SESSIONS, b"x")
         tap.is_(set(read(plain, SESSIONS)), {None}, "nothing goes to a wrong address")

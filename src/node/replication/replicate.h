@@ -56,7 +56,7 @@ replicate_unlock(struct exec_ctx *x, struct store_txn *t)
 
 /* The same for a command that changes only the expiry time, or marks. Unless it ends the key, its
  * miss spares a session that only an absent node has. A store that has been full may have evicted
- * the key while a replica keeps it, so there each miss counts, unless other regions have the key. */
+ * the key while a replica keeps it, so there each miss counts, unless other regions have it. */
 static inline void
 replicate_unlock_touched(struct exec_ctx *x, struct store_txn *t, bool ends_key)
 {

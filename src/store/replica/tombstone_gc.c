@@ -335,7 +335,9 @@ store_has_flushed(const struct store *s, struct slice key, uint64_t version)
 enum store_merged
 store_judge_absent(struct store *s, const struct store_record *r, uint64_t flushes_from)
 {
-    if (store_has_flushed(s, r->key, num_max_u64(num_max_u64(r->version, r->as_of), flushes_from)) ||
+    uint64_t counted_from = num_max_u64(num_max_u64(r->version, r->as_of), flushes_from);
+
+    if (store_has_flushed(s, r->key, counted_from) ||
         tombstone_gc_judge(s, store_hash(r->key), r) != RECORD_CURRENT) {
         return STORE_PURGED;
     }
