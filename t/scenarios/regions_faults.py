@@ -323,12 +323,11 @@ def login_reaches_only_the_pools_that_travel():
                            ("password", "secret\n")):
             with open(files.path(name), "w") as out:
                 out.write(text)
-        secure = {"tls": "yes", "tls_cert": cert.cert, "tls_key": cert.key}
+        options = "--tls=yes", "--tls-cert=" + cert.cert, "--tls-key=" + cert.key
         with Regions("eu", "us", tls=True, wait=False, login=b"set auth 0 0 12\r\nadmin secret\r\n",
                      pools=POOLS.replace("level=all", "users=shop"), region_ca=ca.cert,
                      auth_file=files.path("users"), operators="admin",
                      region_password_file=files.path("password")) as r:
-            options = ["--%s=%s" % (name.replace("_", "-"), value) for name, value in secure.items()]
             with r["eu"].gateway("-Y", files.path("users"), *options) as to_eu, \
                     r["us"].gateway("-Y", files.path("users"), *options) as to_us:
                 r.fronts = {"eu": [to_eu], "us": [to_us]}
