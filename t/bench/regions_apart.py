@@ -14,8 +14,7 @@ from harness import Figures, Settings, medians
 from regions import Regions, keys_of, read, rows_of, write
 
 NAMES = ("eu", "us", "ap")
-RATE = 20_000  # sets a second
-PROBE_EVERY = 0.01  # s
+RATE, BATCH = 20_000, 200  # sets a second, and in one pipeline
 OLD, NEW = b"o" * 100, b"n" * 100
 
 
@@ -37,17 +36,21 @@ def running(settings: Settings, count: int, memory: int) -> Iterator[Regions]:
 # -- the stream ----------------------------------------------------------------------------------
 
 
-def delays(regions: Regions, is_over: Callable[[], bool]) -> list[float]:
-    """Sets keys in one region, and returns the seconds until each is found in the next."""
+def delays(regions: Regions, seconds: float) -> list[float]:
+    """Writes in one region. Returns the seconds until each batch's last key is in the last one."""
     found: list[float] = []
     waiting: dict[bytes, float] = {}
-    due = time.monotonic()
-    with regions["eu"].conn() as here, regions["us"].conn() as there:
-        while waiting or not is_over():
-            if time.monotonic() >= due and not is_over():
-                key, due = b"probe:%f" % due, due + PROBE_EVERY
-                waiting[key] = time.monotonic()
-                here.set(key, b"x")
+    batches = [b"".join(b"set key:%d:%d 0 0 100 noreply\r\n%b\r\n" % (number, n, OLD)
+                        for n in range(BATCH - 1)) for number in range(100)]
+    began, sent = time.monotonic(), 0
+    with regions["eu"].conn() as here, regions[regions.names[-1]].conn() as there:
+        while waiting or sent * BATCH < seconds * RATE:
+            due = began + sent * BATCH / RATE
+            if time.monotonic() >= due and sent * BATCH < seconds * RATE:
+                key, sent = b"probe:%d" % sent, sent + 1
+                waiting[key] = due
+                here.send(batches[sent % 100] + b"set %b 0 0 1 noreply\r\nx\r\n" % key)
+                continue
             there.send(b"".join(b"mg %b\r\n" % key for key in waiting))
             for key in [key for key in waiting if there.line() == b"HD\r\n"]:
                 found.append(time.monotonic() - waiting.pop(key))
@@ -61,13 +64,9 @@ def stream(settings: Settings, count: int) -> Figures:
     with running(settings, count, 256) as regions:
         pids = [node.pid for node in regions["eu"].running()]
         before = harness.cpu_seconds(pids)
-        load = harness.start_load(
-            settings, regions["eu"].node(0).port, "--gets", "0", "--rate", str(RATE), "--depth",
-            "16", "--seconds", str(settings.seconds), "--warmup", "0", "--no-prefill")
-        seen = delays(regions, lambda: load.poll() is not None) if count > 1 else [0.0, 0.0]
-        harness.finish(load)
+        seen = delays(regions, max(settings.seconds, 0.1))
         cpu = harness.cpu_seconds(pids) - before
-        return {"cpu": cpu * 1e6 / regions["eu"].stat("cmd_set"),
+        return {"cpu": cpu * 1e6 / (len(seen) * BATCH),
                 "median": 1000 * statistics.median(seen),
                 "p99": 1000 * statistics.quantiles(seen, n=100, method="inclusive")[98]}
 
