@@ -24,7 +24,8 @@ REQUESTS = {"get": b"get %s\r\n", "set": b"set %s 0 0 1\r\nv\r\n", "add": b"add 
 
 def play(servers, key, steps, rounds=ROUNDS, between=None):
     """Deletes the key in each round.  A step is a command, and the number of clients that send it
-    before any client takes the next step."""
+    before any client takes the next step.  They take turns, because a gateway forwards the gets of
+    one instant as one."""
     with contextlib.ExitStack() as stack:
         conns = [stack.enter_context(servers[i % len(servers)].conn()) for i in range(CLIENTS)]
         for _ in range(rounds):
@@ -32,7 +33,6 @@ def play(servers, key, steps, rounds=ROUNDS, between=None):
             for command, clients in steps:
                 for conn in conns[:clients]:
                     conn.send(REQUESTS[command] % key)
-                for conn in conns[:clients]:
                     conn.until(b"END\r\n") if command == "get" else conn.line()
                 if between:
                     between()

@@ -169,7 +169,8 @@ def peer_that_does_not_fit_is_refused():
     with Site() as site:
         site.init(EU)
         shutil.copytree(site.cache, site.top / "0")
-        (site.top / "0/peer").write_text((site.cache / "peer").read_text().replace("eu", "ap"))
+        peer = (site.cache / "peer").read_text()
+        (site.top / "0/peer").write_text(peer.replace("name = eu", "name = ap"))
         site.init(US + " --peer cache/peer", "us")
         site.init("--peer us/peer")
         for folder, (line, want) in enumerate((

@@ -81,6 +81,8 @@ static const struct row text_rows[] = {
     { "ma %b b k MD v", 0 },
     { "ma %k q", 0 },
     { "me %k", VARIES },
+    { "mr %k MG", 0 },
+    { "mw %k %l E9|%v", 0 },
     { "scan_keys 0 1000 %k", 0 },
     { "delete_prefix %k", VARIES },
 };
