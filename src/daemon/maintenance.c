@@ -161,7 +161,9 @@ maintenance_step(struct maintenance *u)
     if (n->wal != NULL && regions_marks_are_due(n, u->now)) {
         struct store_region_marks marks = store_region_marks(n->store);
 
-        wal_buffer_put_note(n->wal, n->worker_count, REMOVAL_NOTE_MARK_HASH, marks.mark);
+        if (marks.mark != 0) {
+            wal_buffer_put_note(n->wal, n->worker_count, REMOVAL_NOTE_MARK_HASH, marks.mark);
+        }
         wal_buffer_put_note(n->wal, n->worker_count, REMOVAL_NOTE_SINCE_HASH, marks.since);
     }
     history_sample(n, clock_now(), clock_wall());

@@ -226,5 +226,5 @@ region_codec_read_report(struct slice in, struct region_report *ret)
     ret->is_quiet = (in.ptr[REPORT_NUMBERS] & 1) != 0;
     ret->is_closed = (in.ptr[REPORT_NUMBERS] & 2) != 0;
     ret->unsent = (uint8_t)in.ptr[REPORT_NUMBERS + 1];
-    return (ret->gap | ret->lost_until | ret->mark | ret->since) <= RECORD_VERSION_MAX;
+    return (ret->gap | ret->lost_until | ret->mark | ret->since | ret->met) <= RECORD_VERSION_MAX;
 }

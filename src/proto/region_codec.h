@@ -71,7 +71,7 @@ struct region_reply {
 /* Reads one line, and advances *in past it. */
 enum region_reply_kind region_codec_read_reply(struct slice *in, struct region_reply *ret);
 
-#define REGION_CODEC_REPORT (8u * (7 + 2 * REGIONS_MAX) + 2) /* bytes in a pong */
+#define REGION_CODEC_REPORT (8u * (8 + 2 * REGIONS_MAX) + 2) /* bytes in a pong */
 void region_codec_write_report(const struct region_report *r, char out[REGION_CODEC_REPORT]);
 /* Ignores further bytes. Returns false if there are too few. */
 bool region_codec_read_report(struct slice in, struct region_report *ret);

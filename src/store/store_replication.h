@@ -377,7 +377,9 @@ struct store_region_marks {
 };
 
 struct store_region_marks store_region_marks(const struct store *s);
-void store_set_region_marks(struct store *s, struct store_region_marks marks);
+void store_set_region_mark(struct store *s, uint64_t mark);
+/* Keeps the earliest of these versions; 0 has no effect. */
+void store_lower_region_since(struct store *s, uint64_t since);
 /* Keeps distinguishing the removals since this version, as if a node were away. UINT64_MAX: none
  * is. */
 void store_hold_removals(struct store *s, uint64_t version);

@@ -16,12 +16,13 @@
 /* What a member adds to its pongs. */
 struct region_report {
     uint64_t run;        /* its nonce */
-    uint64_t digest;     /* of its regions and of the pools that travel; 0: there is no report */
+    uint64_t digest;     /* of its regions and of the pools that travel; 0: it has no regions */
     uint64_t layout;     /* digest of its ring and of the live members */
     uint64_t gap;        /* the latest in any region; 0: unknown */
     uint64_t lost_until; /* no lost change is later */
     uint64_t mark;       /* its records reflect all earlier changes of all regions; 0: unknown */
-    uint64_t since;      /* this region has had other regions */
+    uint64_t since;      /* this region has had other regions; also in a report without digest */
+    uint64_t met;        /* the mark with which it has last begun, before any comparison */
     uint64_t sent[REGIONS_MAX]; /* that region has its changes up to here, or a gap; 0: unknown */
     uint64_t checked[REGIONS_MAX]; /* it has compared with that region after all gaps up to here */
     bool is_quiet;                 /* it moves no records within its cluster */

@@ -255,6 +255,31 @@ def regions_and_pools_are_added_and_removed():
                "no region has a session that another has deleted meanwhile")
 
 
+def removed_region_brings_no_session_back():
+    """All its nodes are replaced meanwhile, as by a rollout without the setting."""
+    with Regions("eu", "us", "ap", nodes=2) as r:
+        fill(r)
+        for name in r.names:
+            configure(r[name], regions=r.others(name, ("eu", "us")) if name != "ap" else "")
+        tap.ok(r.sync("eu", "us"), "a region is removed")
+        for index in range(2):
+            r["ap"].leave(index)
+            r["ap"].start(index, regions="")
+            r["ap"].agree()
+            r["ap"].rest()
+        tap.is_(set(read(r["ap"], SESSIONS)), {b"old"}, "it keeps its sessions")
+        r["eu"].node(0).once(b"delete_prefix session:1\r\n")
+        flushed = time.monotonic()
+        tap.ok(poll(lambda: time.monotonic() > flushed + 5 and r.sync("eu", "us")),
+               "the marks of the others pass a deletion")
+        left = read(r["us"], SESSIONS)
+        for name in r.names:
+            configure(r[name], regions=r.others(name))
+        tap.ok(r.sync() and set(left) == {None, b"old"}, "it is added again", r.describe())
+        for name in r.names:
+            tap.ok(read(r[name], SESSIONS) == left, name + " has just the sessions that were left")
+
+
 def flush_of_an_outsider_costs_no_session():
     with Regions("eu", "us", "ap", nodes=2) as r:
         for keeps_setting in True, False:
@@ -361,6 +386,7 @@ if __name__ == "__main__":
              values_come_from_flash, value_that_does_not_fit_removes_the_older_one,
              delayed_flush_travels, flush_of_a_team_that_stays_at_home_needs_no_comparison,
              touch_that_misses_in_a_full_region_costs_no_session,
-             regions_and_pools_are_added_and_removed, flush_of_an_outsider_costs_no_session,
+             regions_and_pools_are_added_and_removed, removed_region_brings_no_session_back,
+             flush_of_an_outsider_costs_no_session,
              wrong_settings_are_named, node_without_the_setting_is_named,
              login_reaches_only_the_pools_that_travel])

@@ -89,6 +89,7 @@ known_seeds_run(void)
         { 200054, "a late status lowered the marks" },
         { 90, "deletions by prefix failed one after the other beside a dead node" },
         { 200010, "the start of an agent made the versions jump ahead" },
+        { 1000350, "a region that was added again brought a flushed value back" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

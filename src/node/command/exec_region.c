@@ -10,6 +10,7 @@
 #include "node/command/exec_impl.h"
 #include "node/core/regions.h"
 #include "proto/region_codec.h"
+#include "settings/region_list.h"
 #include "store/store_pools.h"
 
 struct lookup {
@@ -199,6 +200,11 @@ status_reply(struct worker *w, const struct command *c, struct reply *r)
 {
     struct region_status status = regions_status(w->node, c->key, w->now);
 
+    /* The agent has not begun. An empty name would make the sender keep its flushes. */
+    if (status.name[0] == '\0' && region_list_is_set(w->node->settings)) {
+        r->code = RPL_JOINING;
+        return;
+    }
     w->blob.len = 0;
     r->code = region_codec_write_status(&w->blob, &status) ? RPL_BLOB : RPL_NO_MEMORY_STATS;
     r->value = slice_of(w->blob.ptr, w->blob.len);

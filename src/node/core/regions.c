@@ -169,16 +169,17 @@ size_t
 regions_write_report(struct node *n, char *out)
 {
     struct regions *r = n->regions;
+    uint64_t since = store_region_marks(n->store).since;
 
-    spin_lock(&r->lock);
-    bool has_report = r->report.digest != 0;
-
-    if (has_report) {
-        region_codec_write_report(&r->report, out);
-        r->closed_reports = r->report.is_closed ? r->closed_reports + 1 : 0;
+    if (since == 0) {
+        return 0;
     }
+    spin_lock(&r->lock);
+    r->report.since = since;
+    region_codec_write_report(&r->report, out);
+    r->closed_reports = r->report.is_closed ? r->closed_reports + 1 : 0;
     spin_unlock(&r->lock);
-    return has_report ? REGION_CODEC_REPORT : 0;
+    return REGION_CODEC_REPORT;
 }
 
 void
@@ -188,6 +189,8 @@ regions_take_report(struct node *n, node_id from, struct slice bytes)
     struct region_report report;
     bool has_report = region_codec_read_report(bytes, &report);
 
+    store_lower_region_since(n->store, has_report ? report.since : 0);
+    has_report = has_report && report.digest != 0;
     spin_lock(&r->lock);
     struct regions_member *m = (struct regions_member *)(void *)r->members.ptr;
 
@@ -237,7 +240,7 @@ regions_rows(struct node *n, struct regions_row ret[REGIONS_MAX])
 bool
 regions_marks_are_due(struct node *n, usec_t now)
 {
-    if (now < n->regions->log_at || store_region_marks(n->store).mark == 0) {
+    if (now < n->regions->log_at || store_region_marks(n->store).since == 0) {
         return false;
     }
     n->regions->log_at = now + LOG_EVERY;

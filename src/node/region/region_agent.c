@@ -35,7 +35,6 @@ struct region_agent *
 region_agent_new(struct node *n)
 {
     struct region_agent *a = aligned_alloc(_Alignof(struct region_agent), sizeof *a);
-    struct store_region_marks saved = store_region_marks(n->store);
 
     if (a == NULL) {
         return NULL;
@@ -43,8 +42,7 @@ region_agent_new(struct node *n)
     memset(a, 0, sizeof *a);
     a->context = (struct region_link_context){ .node = n, .name = a->link[0].region.name };
     a->in = (struct region_marks_input){ .node = n, .link = a->link };
-    a->marks.own.mark = saved.mark;
-    a->marks.own.since = saved.since;
+    a->marks.own.mark = store_region_marks(n->store).mark;
     a->flush_due = INT64_MAX;
     a->was_alone = n->view != NULL && view_is_serving(n->view);
     a->ctx = store_ctx_new(n->store, &a->metrics);
@@ -143,9 +141,8 @@ list_adopt(struct region_agent *a, const struct region_list *list)
     m->unheard = 0;
     setup_changed(a);
     if (list->count == 0) {
-        /* `since` stays, so that a region that is added again brings no deleted key back. */
-        *m = (struct region_marks){ .own.since = m->own.since };
-        store_set_region_marks(a->in.node->store, (struct store_region_marks){ 0, m->own.since });
+        *m = (struct region_marks){ 0 };
+        store_set_region_mark(a->in.node->store, 0);
         store_hold_removals(a->in.node->store, UINT64_MAX);
     }
 }
@@ -357,7 +354,7 @@ region_agent_step(struct region_agent *a, const struct view *v, usec_t now)
     if (marks_are_due && a->in.count > 0 && region_marks_step(&a->marks, &a->in)) {
         comparisons_cancel(a);
     }
-    a->context.mark = a->marks.own.mark;
+    a->context.mark = region_marks_as_of(&a->marks);
     for (unsigned i = 0; a->marks.has_begun && i < a->in.count; i++) {
         has_more |= region_compare_step(&a->compare[i], &a->marks, &a->in, i, a->ctx);
         region_link_send(&a->link[i]);

@@ -71,7 +71,7 @@ report_add(struct region_report *sum, const struct region_report *r, unsigned co
     sum->gap = num_max_u64(sum->gap, r->gap);
     sum->lost_until = num_max_u64(sum->lost_until, r->lost_until);
     sum->mark = lowest_known(sum->mark, r->mark);
-    sum->since = lowest_known(sum->since, r->since);
+    sum->met = num_max_u64(sum->met, r->met);
     sum->is_quiet &= r->is_quiet && r->layout == sum->layout;
     for (unsigned i = 0; r->digest == sum->digest && i < count; i++) {
         sum->sent[i] = num_min_u64(sum->sent[i], r->sent[i]);
@@ -198,10 +198,12 @@ link_take_news(struct region_marks *m, const struct region_marks_input *in, unsi
         /* The database's replicas may have been cut off too, so the lag counts from now. */
         m->own.lost_until = num_max_u64(m->own.lost_until, in->clock);
     }
-    m->own.mark = m->own.mark != 0 ? m->own.mark : l->status.mark;
-    if (m->own.mark == 0) { /* the first two regions meet */
-        m->own.mark = in->clock;
-        region_marks_owe(m, REGION_OWES_LOSS);
+    if (m->own.mark == 0) {
+        bool is_first = l->status.mark == 0; /* the first two regions meet */
+
+        m->own.mark = is_first ? in->clock : l->status.mark;
+        m->own.met = num_max_u64(m->own.met, m->own.mark);
+        region_marks_owe(m, is_first ? REGION_OWES_LOSS : REGION_OWES_NOTHING);
     }
 }
 
@@ -294,8 +296,7 @@ mark_move(struct region_marks *m, const struct region_marks_input *in)
     }
     store_raise(&in->node->regions->unlisted_until, unlisted);
     m->own.mark = advances ? num_max_u64(synced, lowest) : lowest;
-    store_set_region_marks(in->node->store,
-                           (struct store_region_marks){ m->own.mark, m->own.since });
+    store_set_region_mark(in->node->store, region_marks_as_of(m));
     /* A question about a pool with deletes reaches back by its lag. */
     usec_t lag = region_marks_lag(settings_pools(in->node->settings), POOL_REGIONS_DELETES);
 
@@ -320,7 +321,9 @@ region_marks_step(struct region_marks *m, const struct region_marks_input *in)
     if (!m->has_begun && (others.gap != 0 || (m->lacking == 0 && m->own.is_quiet))) {
         marks_begin(m, in, &others);
     }
-    m->own.since = lowest_known(lowest_known(m->own.since, others.since), in->clock);
+    store_lower_region_since(in->node->store, in->clock);
+    m->own.since = store_region_marks(in->node->store).since;
+    m->own.met = num_max_u64(m->own.met, others.met);
     if (m->has_begun) {
         m->own.gap = num_max_u64(m->own.gap, others.gap);
         m->own.lost_until = num_max_u64(m->own.lost_until, others.lost_until);

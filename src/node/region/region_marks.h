@@ -2,7 +2,7 @@
  * region_marks.h - decides when regions are in sync, and when they have to compare.
  *
  * Members exchange reports in their pongs, and regions ask each other for a status
- * (types/region.h). Four invariants hold:
+ * (types/region.h). Five invariants hold:
  *
  * 1. `sent` never passes a change that a region lacks, unless a gap covers it. So a node that owes
  *    a gap holds `sent` until it has declared it. It owes one for a full queue, for other regions
@@ -18,10 +18,14 @@
  * 4. Clocks differ, so a new gap may be lower than one that a region has finished. The node that
  *    has declared it therefore raises it above each region's next status, and holds `sent` until
  *    then. `checked` is never above the gap, so each higher gap causes a comparison.
+ * 5. A region without a mark takes that of the others, so its past costs them no key. It may have
+ *    been removed, and have values that they have deleted. So until that mark has advanced, its own
+ *    records count as of `since`. Members pass `since` on even while they have no other regions.
  *
  * Private to node/region/. Tested in t/sim/regions.c.
  */
 #pragma once
+#include "base/num.h"
 #include "node/region/region_link.h"
 
 struct view;
@@ -73,6 +77,13 @@ bool region_marks_are_level(const struct region_marks *m, const struct region_ma
 /* Returns what this region tells the others. */
 struct region_status region_marks_status(const struct region_marks *m,
                                          const struct region_marks_input *in);
+
+/* Returns the version up to which this node's records reflect the changes of all regions. */
+static inline uint64_t
+region_marks_as_of(const struct region_marks *m)
+{
+    return m->own.mark > m->own.met ? m->own.mark : num_min_u64(m->own.mark, m->own.since);
+}
 
 /* True if a comparison that begins now will count. */
 static inline bool

@@ -319,10 +319,19 @@ store_region_marks(const struct store *s)
 }
 
 void
-store_set_region_marks(struct store *s, struct store_region_marks marks)
+store_set_region_mark(struct store *s, uint64_t mark)
 {
-    s->removals.mark = marks.mark;
-    s->removals.since = marks.since;
+    s->removals.mark = mark;
+}
+
+void
+store_lower_region_since(struct store *s, uint64_t since)
+{
+    uint64_t have = s->removals.since;
+
+    while (since != 0 && (have == 0 || since < have) &&
+           !atomic_compare_exchange_weak(&s->removals.since, &have, since)) {
+    }
 }
 
 bool

@@ -17,6 +17,7 @@ static struct {
     unsigned count, unsynced;        /* no change before the latter waits for synced_at */
     unsigned last[KEYS], last_flush; /* heads of the lists by call.earlier */
     usec_t split_at, x_since, listed_since[GLOBE_REGIONS];
+    usec_t known_since[GLOBE_REGIONS]; /* it has been a region, even if it was removed since */
     struct timer poll;
     uint64_t reads, judged, exact;
 } book = { .count = 1, .unsynced = 1 };
@@ -154,6 +155,11 @@ region_watch(const struct region *r)
     }
     if (!r->is_listed || strcmp(r->list_option, "regions=") == 0) {
         book.listed_since[r->index] = now + SECONDS(1);
+        for (const struct machine *m = r->machine; m < r->machine + GLOBE_MACHINES; m++) {
+            if (m->host.running && store_region_marks(m->host.node->store).since == 0) {
+                book.known_since[r->index] = now + SECONDS(1);
+            }
+        }
     }
 }
 
@@ -343,17 +349,16 @@ change_time(const struct call *c, const struct call *read)
 static bool
 change_counts(const struct call *c, const struct call *set, const struct call *read)
 {
-    const struct region *involved[] = { c->region, set->region, read->region };
+    usec_t time = change_time(c, read);
     unsigned witnesses = 0;
 
-    for (unsigned i = 0; i < 3; i++) {
-        if (change_time(c, read) < book.listed_since[involved[i]->index]) {
-            return false;
-        }
+    if (time < book.listed_since[c->region->index] || time < book.known_since[set->region->index] ||
+        time < book.known_since[read->region->index]) {
+        return false;
     }
     EACH_REGION (r) {
         EACH_MACHINE (m, r) {
-            witnesses |= change_time(c, read) >= book.listed_since[r->index] ? m->bit : 0;
+            witnesses |= time >= book.listed_since[r->index] ? m->bit : 0;
         }
     }
     return (c->seen & witnesses) != 0 && c->ended < read->until && call_covers(c, read->key) &&
