@@ -164,7 +164,7 @@ finding_print(const char *text)
             putchar(part.ptr[part.len / 2]);
         } else if (slice_is(part, "{at}") || slice_is(part, "{nodes}")) {
             fputs(part.ptr[1] == 'a' ? "NODE: " : "NODE", stdout);
-        } else if (!slice_is(part, "{on}") && !slice_is(part, "{~detail}")) {
+        } else if (!slice_is(part, "{on}") && (!slice_is(part, "{~detail}") || *text == ')')) {
             for (size_t i = 1 + (part.ptr[1] == '~'); i + 1 < part.len; i++) {
                 putchar(toupper((unsigned char)part.ptr[i]));
             }
@@ -185,26 +185,26 @@ page_findings(void)
 
     page_open("Findings", "For operators: all that `magpiectl status`, the dashboard and the "
                           "metric `magpie_finding` [report](operations.md#health).");
-    printf("\nA finding appears once its condition has lasted for the time under *after*. Those "
-           "with † need a comparison of the nodes, so only `/metrics?findings=cluster` has "
-           "them.\n");
+    printf("\nA finding appears at once, or when its condition has lasted for the time beside its "
+           "name. Those with † need a comparison of the nodes, so only "
+           "`/metrics?findings=cluster` has them. The alert `MagpieFinding` covers the critical "
+           "findings and warnings that have no alert of their own.\n");
     for (const struct finding_row *f = finding_table; f < finding_table + FINDINGS; f++) {
         if (f == finding_table || f->level != f[-1].level) {
             printf("\n## %s\n", levels[f->level]);
-            table_open(f->level < FINDING_BUSY ? "name|cause|what to do|after|alert"
-                                               : "name|cause|what to do|alert");
+            table_open("name|cause|what to do|alert");
         }
-        printf("| `%s`%s | ", f->name, f->source == FINDING_MERGED ? " †" : "");
+        printf("| `%s`%s", f->name, f->source == FINDING_MERGED ? " †" : "");
+        if (f->level < FINDING_BUSY && f->seconds > 0) {
+            printf(" (%u s)", f->seconds);
+        }
+        printf(" | ");
         if (f->flags & FINDING_IS_TERSE) {
             printf("%s: ", f->label);
         }
         finding_print(f->cause);
         finding_print(f->remedy);
-        if (f->level < FINDING_BUSY) {
-            printf("%u s | ", f->seconds);
-        }
-        printf("%s |\n",
-               *f->alert == '\0' && f->level < FINDING_BUSY ? "MagpieFinding" : f->alert);
+        printf("%s |\n", f->alert);
     }
 }
 
@@ -226,20 +226,75 @@ page_probes(void)
     }
 }
 
-static void
-stat_print(const struct statistic *row)
+static bool
+stat_is_in_group(const struct statistic *row)
 {
-    putchar('|');
-    if (row->key) {
-        cell_print(row->key, true);
+    return row->form != STATISTIC_END && row->form != STATISTIC_GROUP;
+}
+
+static const char *
+stat_help(const struct statistic *row)
+{
+    return row->help ? row->help
+                     : stat_table_find_family(stat_table_family_name(row->metric))->help;
+}
+
+/* Statistics of a group with the same help share a row, if their keys and metrics pair up. */
+static bool
+stat_shares_row(const struct statistic *a, const struct statistic *b)
+{
+    return b->form != STATISTIC_FAMILY && !a->metric == !b->metric &&
+           strcmp(stat_help(a), stat_help(b)) == 0;
+}
+
+/* Prints the cell with the keys, or the metrics, of all that share the row of first. */
+static void
+stat_print_names(const struct statistic *first, bool metrics)
+{
+    const char *between = "";
+
+    for (const struct statistic *row = first; stat_is_in_group(row); row++) {
+        const char *name = metrics ? row->metric : row->key;
+
+        if (name && stat_shares_row(first, row)) {
+            printf("%s `%s%s`", between, metrics ? "magpie_" : "", name);
+            between = ",";
+        }
     }
-    cell_print(row->help ? row->help
-                         : stat_table_find_family(stat_table_family_name(row->metric))->help,
-               false);
-    if (row->metric) {
-        printf(" `magpie_%s`", row->metric);
+    printf(" |");
+}
+
+static void
+stat_print_group(const struct statistic *group)
+{
+    bool has_keys = strncmp(group->key, "stats", 5) == 0;
+    bool has_metrics = false;
+
+    for (const struct statistic *row = group + 1; stat_is_in_group(row); row++) {
+        has_metrics |= row->metric != NULL;
     }
-    printf(" |\n");
+    printf("\n## %s\n\n%s\n", group->key, group->help);
+    table_open(!has_keys ? "meaning|Prometheus"
+                         : has_metrics ? "key|meaning|Prometheus" : "key|meaning");
+    for (const struct statistic *row = group + 1; stat_is_in_group(row); row++) {
+        bool is_first = row->form != STATISTIC_FAMILY;
+
+        for (const struct statistic *earlier = group + 1; is_first && earlier < row; earlier++) {
+            is_first = !stat_shares_row(row, earlier);
+        }
+        if (!is_first) {
+            continue;
+        }
+        putchar('|');
+        if (has_keys) {
+            stat_print_names(row, false);
+        }
+        cell_print(stat_help(row), false);
+        if (has_metrics) {
+            stat_print_names(row, true);
+        }
+        putchar('\n');
+    }
 }
 
 static void
@@ -251,14 +306,11 @@ page_statistics(void)
            "    curl 127.0.0.1:8080/metrics\n\n"
            "Values are per node. Counters in `stats` count from startup or `stats reset`. "
            "Metrics that end in `_total` are counters. Keys that end in `_us` are in "
-           "microseconds; metrics use seconds.\n");
+           "microseconds; metrics use seconds. A row with several keys lists their metrics in the "
+           "same order.\n");
     for (const struct statistic *row = stat_table_rows; row->form != STATISTIC_END; row++) {
         if (row->form == STATISTIC_GROUP) {
-            printf("\n## %s\n\n%s\n", row->key, row->help);
-            table_open(strncmp(row->key, "stats", 5) == 0 ? "key|meaning|Prometheus"
-                                                          : "meaning|Prometheus");
-        } else if (row->form != STATISTIC_FAMILY) {
-            stat_print(row);
+            stat_print_group(row);
         }
     }
 }

@@ -157,13 +157,19 @@ def chart_values(text):
     return found
 
 
+def documented_keys(section):
+    """The keys in the first column of a section of doc/statistics.md. A row may list several."""
+    return [key for cell in re.findall(r"^\| (`[^`]+`(?:, `[^`]+`)*)", section, re.M)
+            for key in re.findall(r"`([^`]+)`", cell)]
+
+
 def documented(page):
     """All keys and metrics of doc/statistics.md, also those that appear only in rare states. The
     page is generated, and t/system/stats_page.py compares it with a node."""
     found = set()
     for section in page.split("\n## ")[1:]:
         group = section.partition("\n")[0].strip("`")
-        found |= {"%s: %s" % (group, key) for key in re.findall(r"^\| `([^`]+)`", section, re.M)}
+        found |= {"%s: %s" % (group, key) for key in documented_keys(section)}
         found |= set(re.findall(r"`(magpie_[^`]+)`", section))
     return found
 

@@ -16,6 +16,7 @@ import values  # noqa: E402
 import web  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from regions import Regions  # noqa: E402
+from released_names import documented_keys  # noqa: E402
 from server import Server, program_exists, wait_until  # noqa: E402
 
 PLACEHOLDERS = {"ID": "[0-9a-f]{16}", "N": r"\d+", "COMMAND": r"\w+", "BOUND": '[^"]+',
@@ -146,10 +147,10 @@ def page_matches_running_nodes():
     shown["settings"] -= set(re.findall(r"^\| `.* `(\w+)` \|$", page("settings.md"), re.M))
     for group in GROUPS:
         title = ("stats " + group).strip()
-        compare(title, shown[group], re.findall(r"^\| `([^`]+)` \|", sections[title], re.M),
-                absent)
+        compare(title, shown[group], documented_keys(sections[title]), absent)
+    cells = re.findall(r"\| (`magpie_[^`]+`(?:, `magpie_[^`]+`)*) \|$", text, re.M)
     compare("/metrics", set(re.findall(r"^magpie_\S+", metrics, re.M)),
-            re.findall(r"\| `(magpie_[^`]+)` \|$", text, re.M), absent)
+            re.findall(r"`([^`]+)`", " ".join(cells)), absent)
 
 
 program_exists()
