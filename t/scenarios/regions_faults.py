@@ -2,6 +2,7 @@
 """Tests regions under cuts, crashes, restarts, wrong settings and changes, on real processes."""
 
 import os
+import subprocess
 import sys
 import time
 
@@ -13,8 +14,9 @@ import flash_files  # noqa: E402
 import tap  # noqa: E402
 from cluster import Cluster, poll  # noqa: E402
 from regions import POOLS, Regions, keys_of, read, rows_of, write  # noqa: E402
-from server import program_exists  # noqa: E402
+from server import Server, program_exists  # noqa: E402
 
+CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
 SESSIONS, PAGES = keys_of(b"session:", 2000), keys_of(b"page:", 2000)
 
 
@@ -280,6 +282,31 @@ def removed_region_brings_no_session_back():
             tap.ok(read(r[name], SESSIONS) == left, name + " has just the sessions that were left")
 
 
+def old_items_are_not_loaded_over_those_of_other_regions():
+    with Regions("eu", "us") as r, Server() as old, r["eu"].gateway() as gateway:
+        fill(r)
+        old.once(b"set session:1 0 0 3\r\nold\r\n")
+        tap.is_(r["eu"].node(0).ctl("backup", r.path("backup"))[0], 0, "a backup")
+        loads = ("restore", r.path("backup")), ("warm-from", "127.0.0.1:%d" % old.port)
+
+        def refuses(words, reason):
+            for server in r["eu"].node(0), gateway:
+                done = subprocess.run([CTL, "-s", "127.0.0.1:%d" % server.port, *words],
+                                      capture_output=True, text=True, check=False)
+                tap.ok(done.returncode != 0 and reason in done.stderr, words[0] + " is refused",
+                       done.stderr)
+
+        refuses(("takeover", loads[1][1], "--move", "true"), "travel between regions")
+        r.cut("eu")
+        tap.ok(says(r, "eu", "us", "unreachable", ""), "a cut")
+        for words in loads:
+            refuses(words, "not in sync")
+        r.heal()
+        tap.ok(r.sync(), "it heals")
+        for words in loads:
+            tap.is_(r["eu"].node(0).ctl(*words)[0], 0, words[0] + " works then")
+
+
 def flush_of_an_outsider_costs_no_session():
     with Regions("eu", "us", "ap", nodes=2) as r:
         for keeps_setting in True, False:
@@ -387,6 +414,7 @@ if __name__ == "__main__":
              delayed_flush_travels, flush_of_a_team_that_stays_at_home_needs_no_comparison,
              touch_that_misses_in_a_full_region_costs_no_session,
              regions_and_pools_are_added_and_removed, removed_region_brings_no_session_back,
+             old_items_are_not_loaded_over_those_of_other_regions,
              flush_of_an_outsider_costs_no_session,
              wrong_settings_are_named, node_without_the_setting_is_named,
              login_reaches_only_the_pools_that_travel])

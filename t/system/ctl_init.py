@@ -164,6 +164,16 @@ def regions_exchange_only_their_peer_files():
         tap.ok("BEGIN" not in made["node/region-ca.pem"], "a removed region's CA is not trusted")
 
 
+def region_keeps_its_second_password():
+    with Site() as site:
+        site.init(EU)
+        users, password = site.cache / "node/users", site.cache / "node/region.password"
+        users.write_text(users.read_text() + "region:second\n")
+        password.write_text("second\n")
+        site.init("")
+        tap.is_(password.read_text(), "second\n", "init keeps a password that the login has")
+
+
 def peer_that_does_not_fit_is_refused():
     """Each row: how the peer's folder is made, and a part of the error."""
     with Site() as site:
@@ -259,4 +269,4 @@ if __name__ == "__main__":
              damaged_file_is_an_error, second_run_on_a_folder_is_refused,
              json_names_the_written_files, files_with_crlf_and_a_bom_mean_the_same,
              rotated_key_reaches_the_other_folders, regions_exchange_only_their_peer_files,
-             peer_that_does_not_fit_is_refused])
+             region_keeps_its_second_password, peer_that_does_not_fit_is_refused])

@@ -6,6 +6,7 @@
  *
  * Tested in t/scenarios/regions_display.py and t/system/ctl_regions.py.
  */
+#define _GNU_SOURCE /* memmem() */
 #include "ctl/cli/interrupt.h"
 #include "ctl/cli/member_poll.h"
 #include "ctl/cli/output.h"
@@ -177,6 +178,24 @@ sums_begin(struct survey *s, const struct member_reply *r)
     return true;
 }
 
+static struct survey
+survey_of(struct subcommand_call *c)
+{
+    return (struct survey){ .poll = { .link = &c->link,
+                                      .connector = &c->members,
+                                      .timeout = c->link.timeout,
+                                      .skips = member_is_skipped,
+                                      .commands = "stats regions" } };
+}
+
+static void
+survey_fini(struct survey *s)
+{
+    member_poll_fini(&s->poll);
+    buf_free(&s->cluster);
+    buf_free(&s->clocks);
+}
+
 /* Asks each member once. Without an error, a count of 0 means that no node has regions. */
 static err_t
 survey_run(struct survey *s, struct err_detail *d)
@@ -309,11 +328,7 @@ survey_print_json(const struct survey *s, bool is_in_sync, struct err_detail *d)
 err_t
 cmd_regions_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct survey s = { .poll = { .link = &c->link,
-                                  .connector = &c->members,
-                                  .timeout = c->link.timeout,
-                                  .skips = member_is_skipped,
-                                  .commands = "stats regions" } };
+    struct survey s = survey_of(c);
     uint32_t wait = 0;
     err_t e = server_request_number(c->wait, "wait", 0, WAIT_MAX, 0, &wait, d);
     usec_t until = clock_now() + wait * USEC_PER_SEC;
@@ -337,8 +352,54 @@ cmd_regions_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
                                               : survey_print(&s, is_in_sync, d);
     }
     *ret = is_in_sync ? SUBCOMMAND_OK : SUBCOMMAND_NO;
-    member_poll_fini(&s.poll);
-    buf_free(&s.cluster);
-    buf_free(&s.clocks);
+    survey_fini(&s);
+    return e;
+}
+
+/* -- checks for other commands ----------------------------------------------------------------- */
+
+/* Leaves the survey empty unless the options of a pool that the caller sees have that text. */
+static err_t
+survey_run_for(struct survey *s, const char *option, struct err_detail *d)
+{
+    struct buf pools = { 0 };
+    err_t e = text_client_reopen(s->poll.link, d);
+
+    e = e ? e : stat_query_try(s->poll.link, "stats pools", &pools, d);
+    if (!e && pools.len > 0 && memmem(pools.ptr, pools.len, option, strlen(option))) {
+        e = survey_run(s, d);
+    }
+    buf_free(&pools);
+    return e;
+}
+
+err_t
+cmd_regions_check_copy(struct subcommand_call *c, struct err_detail *d)
+{
+    struct survey s = survey_of(c);
+    err_t e = survey_run_for(&s, "regions=writes", d);
+
+    if (!e && s.count > 0 && !survey_is_in_sync(&s, false)) {
+        e = err_set(d, ERR_DENIED,
+                    "the regions are not in sync, so these items could replace newer ones in all "
+                    "of them; run \"magpiectl regions --wait 600\" first; a region gets its "
+                    "sessions back from the others");
+    }
+    survey_fini(&s);
+    return e;
+}
+
+err_t
+cmd_regions_check_takeover(struct subcommand_call *c, struct err_detail *d)
+{
+    struct survey s = survey_of(c);
+    err_t e = survey_run_for(&s, "regions=", d);
+
+    if (!e && s.count > 0) {
+        e = err_set(d, ERR_DENIED,
+                    "these keys travel between regions, where old items could undo logouts; take "
+                    "over before you connect the regions, or before these pools get regions=");
+    }
+    survey_fini(&s);
     return e;
 }

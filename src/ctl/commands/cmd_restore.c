@@ -20,6 +20,7 @@
 #define HOPELESS    10000u /* give up after this many failures without a success */
 
 struct restoring {
+    struct subcommand_call *call;
     struct copy_target target;
     bool is_dry;
     struct slice prefix;
@@ -244,6 +245,8 @@ file_send(struct restoring *r, const struct backup_stream *s, struct backup_file
     bool some = true;
     err_t e = backup_file_open(f, s->file, s->name, &info, d);
 
+    /* Unlike those of a directory, these items get new versions. */
+    e = e || r->is_dry ? e : cmd_regions_check_copy(r->call, d);
     e = e ? e : target_open(r, NULL, d);
     while (!e && !(e = backup_file_read_item(f, &from, &some, d)) && some) {
         e = item_select(r, &from, &item) ? item_send(r, f, &item, d) : ERR_OK;
@@ -284,7 +287,8 @@ err_t
 cmd_restore_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     const char *prefix = c->prefix ? c->prefix : "";
-    struct restoring r = { .target = { .link = &c->link },
+    struct restoring r = { .call = c,
+                           .target = { .link = &c->link },
                            .is_dry = (c->given & SUBCOMMAND_DRY_RUN) != 0,
                            .prefix = slice_of(prefix, strlen(prefix)) };
     bool is_file = backup_stream_exists(c->argv[0]) ||

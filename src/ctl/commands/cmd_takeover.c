@@ -355,6 +355,7 @@ cmd_takeover_run(struct subcommand_call *c, enum subcommand_exit *ret, struct er
     e = e ? e : takeover_check_nodes(c, &t.nodes, d);
     e = e ? e : takeover_check_source(&t.run.from, &t.mark, d);
     e = e ? e : takeover_check_gateway(c, &t.run.from, d);
+    e = e || (c->given & SUBCOMMAND_RESUME) != 0 ? e : cmd_regions_check_takeover(c, d);
     e = e ? e : takeover_check_target(c, &t.mark, d);
     e = e ? e : old_ask(&t, d);
     if (!e && t.mark.stage == TAKEOVER_MOVED && c->move) {

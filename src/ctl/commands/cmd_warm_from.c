@@ -115,6 +115,7 @@ cmd_warm_from_run(struct subcommand_call *c, enum subcommand_exit *ret, struct e
 
     e = e ? e : copy_run_list(&w, warm_list, d);
     e = e ? e : source_check(&w, d);
+    e = e || w.dry ? e : cmd_regions_check_copy(c, d);
     if (!e) {
         bool has_stats = !w.dry && !w.list.open_end && !stat_query_ask(&w.from, "stats", &rows, d);
 

@@ -36,6 +36,10 @@ err_t cmd_pools_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
 err_t cmd_regions_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_gateways_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 
+/* Fails while other regions may have newer values that a restore or copy would replace. */
+MUST_CHECK err_t cmd_regions_check_copy(struct subcommand_call *c, struct err_detail *d);
+/* Fails if a pool travels: a takeover knows only the changes of its own region. */
+MUST_CHECK err_t cmd_regions_check_takeover(struct subcommand_call *c, struct err_detail *d);
 /* Reads the rows of "stats cluster". Leaves *ret empty if the server is not in a cluster. */
 MUST_CHECK err_t cmd_cluster_rows(struct text_client *l, struct buf *ret, struct err_detail *d);
 /* Reads the rows of "stats node". Leaves *ret empty if the server has none. */

@@ -1,4 +1,5 @@
 #include "ctl/setup/peers.h"
+#include "base/lines.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/setup/certificate.h"
 #include "ctl/setup/secrets.h"
@@ -159,6 +160,24 @@ trust_write(struct file_set *s, const char *own)
     file_set_put(s, "node/region-ca.pem", all, FILE_SET_PRIVATE);
 }
 
+/* While a password is changed, the login has two lines, and region.password may have either. */
+static const char *
+password_choose(struct file_set *s)
+{
+    const char *first = secrets_add_login(s, REGION_LOGIN);
+    const char *file = file_set_get(s, "node/region.password");
+    const char *used = file ? file_set_copy(s, slice_of(file, strcspn(file, "\r\n"))) : first;
+    const char *line = file_set_text(s, REGION_LOGIN ":%s", used);
+    const char *users = file_set_get(s, "node/users");
+
+    for (struct slice rest = slice_of(users, users ? strlen(users) : 0); rest.len > 0;) {
+        if (slice_is(lines_take(&rest), line)) {
+            return used;
+        }
+    }
+    return first;
+}
+
 void
 peers_write(struct file_set *s, const struct peers_own *own, const struct subcommand_call *c)
 {
@@ -181,7 +200,7 @@ peers_write(struct file_set *s, const struct peers_own *own, const struct subcom
     for (unsigned at = 0; (word = subcommand_next_value(c, "peer", &at));) {
         peer_add(s, own->name, word, pools);
     }
-    const char *password = secrets_add_login(s, REGION_LOGIN);
+    const char *password = password_choose(s);
     const char *text = file_set_text(
         s,
         "# For \"magpiectl init --peer\" in the other regions. It has a password.\n"
