@@ -90,6 +90,7 @@ known_seeds_run(void)
         { 90, "deletions by prefix failed one after the other beside a dead node" },
         { 200010, "the start of an agent made the versions jump ahead" },
         { 1000350, "a region that was added again brought a flushed value back" },
+        { 1003616, "a node that stopped gave a region up after the reset of a connection" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -87,7 +87,7 @@ bool
 region_agent_is_sending(const struct region_agent *a)
 {
     for (unsigned i = 0; i < a->in.count; i++) {
-        if (region_link_is_up(&a->link[i]) && region_link_queued(&a->link[i]) > 0) {
+        if (!region_link_is_away(&a->link[i]) && region_link_queued(&a->link[i]) > 0) {
             return true;
         }
     }
@@ -303,7 +303,7 @@ marks_publish(struct region_agent *a)
     for (unsigned i = 0; i < a->in.count; i++) {
         bool has_rest =
             region_link_queued(&a->link[i]) > 0 || a->link[i].is_full || (m->unheard >> i & 1);
-        bool is_down = i != 0 && !region_link_is_up(&a->link[i]);
+        bool is_down = i != 0 && region_link_is_away(&a->link[i]);
 
         is_idle &= (!has_rest || is_down) && !a->link[i].has_lost;
         m->own.unsent |= (uint8_t)((has_rest && is_down) << i);

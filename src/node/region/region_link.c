@@ -458,6 +458,12 @@ region_link_is_up(const struct region_link *l)
            l->side[REGION_THERE].conn.state == REGION_CONN_OPEN;
 }
 
+bool
+region_link_is_away(const struct region_link *l)
+{
+    return !region_link_is_up(l) && l->context->now - l->status_at > AWAY_AFTER;
+}
+
 /* Returns NULL if the queue is empty, or has to wait. */
 static struct region_job *
 queue_take(struct region_link *l, struct region_queue *q, enum region_job_kind kind)

@@ -96,6 +96,8 @@ void region_link_send(struct region_link *l);
 
 /* True if it can send now. */
 bool region_link_is_up(const struct region_link *l);
+/* True if it has been down for longer than a new connection takes. */
+bool region_link_is_away(const struct region_link *l);
 /* Returns the changes and checks that are not acknowledged. */
 uint64_t region_link_queued(const struct region_link *l);
 /* Returns the lowest stamp of those, or UINT64_MAX. */
