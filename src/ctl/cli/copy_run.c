@@ -166,10 +166,10 @@ servers_reconnect(struct copy_run *w, struct err_detail *d)
     return e;
 }
 
-/* Retries a step until it succeeds, fails permanently or runs out of attempts. */
-static err_t
-step_persist(struct copy_run *w, copy_run_step *step, struct err_detail *d)
+err_t
+copy_run_retry(struct copy_run *w, copy_run_step *step, struct err_detail *d)
 {
+    w->tries = 0;
     for (unsigned busy = 0;; w->tries++) {
         err_t e = w->tries > 0 || step == batches_copy ? servers_reconnect(w, d) : ERR_OK;
 
@@ -207,7 +207,7 @@ copy_run_open(struct copy_run *w, struct subcommand_call *c, struct err_detail *
 err_t
 copy_run_list(struct copy_run *w, copy_run_step *list, struct err_detail *d)
 {
-    err_t e = step_persist(w, list, d);
+    err_t e = copy_run_retry(w, list, d);
 
     if (e || w->list.open_end) {
         copy_progress_line_clear(&w->line);
@@ -222,9 +222,8 @@ copy_run_list(struct copy_run *w, copy_run_step *list, struct err_detail *d)
 err_t
 copy_run_copy(struct copy_run *w, struct err_detail *d)
 {
-    w->tries = 0;
     w->tally.failed = w->list.odd;
-    err_t e = step_persist(w, batches_copy, d);
+    err_t e = copy_run_retry(w, batches_copy, d);
 
     copy_progress_line_clear(&w->line);
     return e;

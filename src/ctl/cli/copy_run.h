@@ -45,6 +45,8 @@ struct copy_run {
 
 /* Connects to the source, c->argv[0]. The caller calls copy_run_close() in any case. */
 MUST_CHECK err_t copy_run_open(struct copy_run *w, struct subcommand_call *c, struct err_detail *d);
+/* Retries a step until it succeeds, fails permanently or runs out of attempts. */
+MUST_CHECK err_t copy_run_retry(struct copy_run *w, copy_run_step *step, struct err_detail *d);
 /* Has the step fill w->list. */
 MUST_CHECK err_t copy_run_list(struct copy_run *w, copy_run_step *list, struct err_detail *d);
 /* Copies the items of that list, and counts them in w->tally. */

@@ -9,6 +9,11 @@
 
 #define SAFE_WAY "; \"magpiectl takeover\" leaves no outdated value\n"
 
+struct warming {
+    struct copy_run run; /* first: its steps get the call from it */
+    struct subcommand_call *call;
+};
+
 static err_t
 stats_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
 {
@@ -106,31 +111,39 @@ source_check(struct copy_run *w, struct err_detail *d)
                       : ERR_OK;
 }
 
+static err_t
+regions_check(struct copy_run *w, struct err_detail *d)
+{
+    return cmd_regions_check_copy(((struct warming *)w)->call, d);
+}
+
 err_t
 cmd_warm_from_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct copy_run w = { .guard = NULL };
+    struct warming warming = { .call = c };
+    struct copy_run *w = &warming.run;
     struct buf rows = { 0 };
-    err_t e = copy_run_open(&w, c, d);
+    err_t e = copy_run_open(w, c, d);
 
-    e = e ? e : copy_run_list(&w, warm_list, d);
-    e = e ? e : source_check(&w, d);
-    e = e || w.dry ? e : cmd_regions_check_copy(c, d);
+    e = e ? e : copy_run_list(w, warm_list, d);
+    e = e ? e : source_check(w, d);
+    e = e || w->dry ? e : copy_run_retry(w, regions_check, d);
     if (!e) {
-        bool has_stats = !w.dry && !w.list.open_end && !stat_query_ask(&w.from, "stats", &rows, d);
+        bool has_stats =
+            !w->dry && !w->list.open_end && !stat_query_ask(&w->from, "stats", &rows, d);
 
-        e = copy_run_copy(&w, d);
+        e = copy_run_copy(w, d);
         if ((c->given & SUBCOMMAND_JSON) == 0) {
-            copy_progress_print(&w.tally, clock_nsec() - w.line.begin, w.dry);
+            copy_progress_print(&w->tally, clock_nsec() - w->line.begin, w->dry);
         } else if (!e) {
-            e = copy_progress_say(&w.tally, w.dry, d);
+            e = copy_progress_say(&w->tally, w->dry, d);
         }
-        if (!e && !w.dry) {
-            outdated_warn(c, &w, has_stats ? &rows : NULL);
+        if (!e && !w->dry) {
+            outdated_warn(c, w, has_stats ? &rows : NULL);
         }
     }
-    *ret = w.tally.failed > 0 ? SUBCOMMAND_FAILED : SUBCOMMAND_OK;
-    copy_run_close(&w);
+    *ret = w->tally.failed > 0 ? SUBCOMMAND_FAILED : SUBCOMMAND_OK;
+    copy_run_close(w);
     buf_free(&rows);
     return e;
 }
