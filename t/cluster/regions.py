@@ -9,7 +9,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from cluster import poll  # noqa: E402
+from cluster import Cluster, poll  # noqa: E402
 from regions import POOLS, Regions  # noqa: E402
 from server import exits, program_exists  # noqa: E402
 
@@ -102,6 +102,30 @@ def standalone_node_refuses_regions():
     tap.ok(code != 0 and "needs a cluster" in said, "a pool that travels", said)
 
 
+def login_has_no_rights_before_a_pool_travels():
+    """The gateway and the second node have neither the setting region nor operators."""
+    def may_write(server, user):
+        admin, server.login = server.login, None
+        with server.conn() as c:
+            server.login = admin
+            c.set(b"auth", user + b" secret")
+            return c.ask(b"set key 0 0 1\r\nx\r\n") == b"STORED\r\n"
+
+    with Regions(wait=False) as files:
+        with open(files.path("users"), "w") as out:
+            out.write("region:secret\nadmin:secret\n")
+        with Cluster(2, auth_file=files.path("users"),
+                     login=b"set auth 0 0 12\r\nadmin secret\r\n") as c, \
+                c.gateway("-Y", files.path("users")) as gateway:
+            tap.ok(poll(lambda: may_write(gateway, b"region")), "it is a plain user at first")
+            with c.conn(0) as conn:
+                tap.is_(conn.ask(b"config set region=eu\r\n"), b"OK\r\n", "one node gets a region")
+            for name, s in ("that node", c.node(0)), ("another", c.node(1)), ("gateway", gateway):
+                tap.ok(poll(lambda s=s: not may_write(s, b"region")), name + " refuses the login")
+                tap.ok(may_write(s, b"admin"), "and no other")
+
+
 if __name__ == "__main__":
     program_exists()
-    tap.run([changes_travel, standalone_node_refuses_regions])
+    tap.run([changes_travel, standalone_node_refuses_regions,
+             login_has_no_rights_before_a_pool_travels])

@@ -5,6 +5,7 @@
 #include "node/core/node_pools_table.h"
 #include "settings/login_names.h"
 #include "types/member_level.h"
+#include "types/region.h"
 
 #include <stdlib.h>
 
@@ -50,6 +51,7 @@ names_extend(struct node_rights_table *t)
     bool is_agreed = t->knows_pools && !t->is_isolated;
     bool ok = tenants_add(&lines, is_agreed ? LOGIN_TENANT : LOGIN_LIMITED, t->in_force) &&
               tenants_add(&lines, LOGIN_LIMITED, t->own) &&
+              (!t->is_region || login_names_add(&lines, LOGIN_TENANT, SLICE(REGION_LOGIN))) &&
               (t->operators == NULL || operators_add(&lines, t));
 
     for (unsigned i = 0; ok && i <= RIGHTS_NEWS_ASKED; i++) {
@@ -91,6 +93,7 @@ table_fill(struct node *n, struct node_rights_table *t)
         .knows_pools = r->knows_pools || !settings_has_cluster(s),
         .is_revoked = r->is_revoked,
         .lacks_list = r->lacks_list,
+        .is_region = SETTINGS_LIVE(s->cluster.region[0]) != '\0',
     };
     t->is_isolated = r->is_isolated && settings_text(s, SETTING_pools_file, path)[0] != '\0' &&
                      (t->own == NULL || t->own->tenant_count > 0);
@@ -116,7 +119,7 @@ tables_agree(const struct node_rights_table *a, const struct node_rights_table *
     return a->in_force == b->in_force && a->own == b->own && a->names == b->names &&
            a->operators == b->operators && a->knows_pools == b->knows_pools &&
            a->is_isolated == b->is_isolated && a->is_revoked == b->is_revoked &&
-           a->lacks_list == b->lacks_list &&
+           a->lacks_list == b->lacks_list && a->is_region == b->is_region &&
            memcmp((const void *)a->lists, (const void *)b->lists, sizeof a->lists) == 0 &&
            memcmp((const void *)a->asked, (const void *)b->asked, sizeof a->asked) == 0;
 }

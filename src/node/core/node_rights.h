@@ -8,7 +8,8 @@
  *   unless no live member has any.
  * - Likewise, an operator has to be in the setting operators of every live member that has one.
  * - A name that any pools have named is remembered, so it does not become an operator when they
- *   drop it. So are operators, for the case that all members lose that setting.
+ *   drop it. So are operators, for the case that all members lose that setting, and the login of
+ *   other regions, once any member has the setting region.
  *
  * node/core/tenant.h decides for one login. Any thread. Tested in t/cluster/login_rights.py and
  * t/scenarios/rights_edits.py.
@@ -32,6 +33,7 @@ struct node_rights_table {
     bool knows_pools;                                 /* false while a member or a gateway starts */
     bool is_revoked;                                  /* no live member asks for any pools */
     bool lacks_list;                                  /* a live member has no setting operators */
+    bool is_region;                                   /* this process has the setting region */
     bool is_isolated; /* its file is for tenants, but it has not found its cluster */
 };
 

@@ -5,7 +5,6 @@
 #include "settings/login_names.h"
 #include "types/key_scope.h"
 #include "types/limits.h"
-#include "types/region.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -147,10 +146,7 @@ stranger_resolve(struct tenant *t)
     for (unsigned i = 0; i < RIGHTS_NEWS_ASKED; i++) {
         has_list |= table->lists[i] != NULL;
     }
-    bool is_region = slice_is(t->login, REGION_LOGIN) &&
-                     SETTINGS_LIVE(t->node->settings->cluster.region[0]) != '\0';
-
-    if (has_list || mark == LOGIN_TENANT || is_region) {
+    if (has_list || mark == LOGIN_TENANT) {
         return TENANT_UNNAMED;
     }
     if (is_closed) {
