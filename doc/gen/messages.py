@@ -44,9 +44,6 @@ SECTIONS = {
 Errors, warnings and notices are always logged. `-v` adds info, `-vv` adds debug. The field
 `not_logged` counts similar lines that a rate limit has dropped.
 
-The log has its own words for some [states of a node](cluster.md#states-of-a-node): `up` for
-serving, `suspected` for not answering, `resyncing` for catching up, and `left` for stopped.
-
 | text | meaning | what to do |
 |---|---|---|""",
     CAUSE: """

@@ -91,11 +91,11 @@ member_log(const struct membership *c, const struct membership_event *n)
                  addr_print(&n->info.addr, place));
         return;
     case SWIM_SUSPECTED:
-        log_line(LOG_LEVEL_INFO, "cluster: %s suspected, reported by %s", node,
+        log_line(LOG_LEVEL_INFO, "cluster: %s is not answering, reported by %s", node,
                  id_name(c, n->from, from));
         return;
     case SWIM_REFUTED:
-        log_line(LOG_LEVEL_INFO, "cluster: %s is alive, suspicion refuted", node);
+        log_line(LOG_LEVEL_INFO, "cluster: %s answers again", node);
         return;
     case SWIM_DIED:
         log_line(LOG_LEVEL_WARNING,
@@ -111,7 +111,7 @@ member_log(const struct membership *c, const struct membership_event *n)
                  "cluster: %s is back, %u members", node, members_alive(c));
         return;
     case SWIM_LEFT:
-        log_line(LOG_LEVEL_INFO, "cluster: %s left, %u members", node, members_alive(c));
+        log_line(LOG_LEVEL_INFO, "cluster: %s has stopped, %u members", node, members_alive(c));
         return;
     case SWIM_FORGOTTEN:
         log_line(LOG_LEVEL_INFO, "cluster: %s removed from the member list", node);
@@ -137,14 +137,14 @@ place_text(enum ring_state state, bool same)
 {
     switch (state) {
     case RING_UP:
-        return "is up as primary for its keys";
+        return "is serving as primary for its keys";
     case RING_LEAVING:
         return "is leaving; it stays primary until its data is transferred";
     case RING_JOINING:
         return "is joining; it receives its share of the data";
     case RING_SYNCING:
-        return same ? "is out of sync; replicas serve its keys until it has resynced"
-                    : "is back and resyncing; replicas serve its keys meanwhile";
+        return same ? "is out of sync; replicas serve its keys until it has caught up"
+                    : "is back and catching up; replicas serve its keys meanwhile";
     case RING_SYNCING_DISPUTED:
         return "is declared dead by a minority; replicas serve its keys unless it refutes";
     case RING_REPLACED:
