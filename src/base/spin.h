@@ -47,6 +47,15 @@ spin_lock(struct spin *s)
     }
 }
 
+/* Waits until the lock is free, without taking it. */
+static inline void
+spin_wait(struct spin *s)
+{
+    for (unsigned round = 0; atomic_load_explicit(&s->held, memory_order_acquire) != 0; round++) {
+        spin_pause(round);
+    }
+}
+
 static inline void
 spin_unlock(struct spin *s)
 {

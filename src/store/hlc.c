@@ -272,6 +272,13 @@ store_expiry(const struct store_ctx *c, int64_t exptime)
     return at > UINT32_MAX ? UINT32_MAX : (uint32_t)at;
 }
 
+/* Returns the next counter value, with this node's tag. */
+static inline uint64_t
+version_after(const struct store *s, uint64_t version)
+{
+    return (version | VERSION_TAG_MASK) + 1 + s->config.node_tag;
+}
+
 uint64_t
 store_next_version(struct store_ctx *c, uint64_t above)
 {
@@ -280,11 +287,26 @@ store_next_version(struct store_ctx *c, uint64_t above)
     uint64_t gone = atomic_load_explicit(&c->store->removed, memory_order_relaxed);
 
     last = num_max_u64(num_max_u64(last, above), num_max_u64(floor, gone));
-    /* The next counter value, with this node's tag. */
-    uint64_t v = num_max_u64(c->wall, (last | VERSION_TAG_MASK) + 1 + c->store->config.node_tag);
+    uint64_t v = num_max_u64(c->wall, version_after(c->store, last));
     assert(v > above && v >> 63 == 0);
     atomic_store_explicit(&c->clock, v, memory_order_relaxed);
     return v;
+}
+
+uint64_t
+store_derived_version(struct store_txn *t)
+{
+    struct store *s = t->ctx->store;
+    uint64_t old = item_load_version(t->old), version = store_next_version(t->ctx, old);
+
+    /* Either a flush sees this version when it takes its stamp, or this thread sees the flush. */
+    atomic_thread_fence(memory_order_seq_cst);
+    spin_wait(&s->stamp_lock);
+    if (!item_may_be_flushed(s, old) || store_liveness(s, t->ctx->sec, t->old) != STORE_FLUSHED) {
+        return version;
+    }
+    /* The write counts as made just before the flush, whose stamp is at least one step higher. */
+    return t->changed ? old : version_after(s, old);
 }
 
 void
@@ -431,9 +453,24 @@ store_flush_below(struct store_ctx *c, uint32_t at, uint64_t version)
 }
 
 void
+store_flush_begin(struct store *s)
+{
+    spin_lock(&s->stamp_lock);
+    atomic_thread_fence(memory_order_seq_cst); /* pairs with store_derived_version() */
+}
+
+void
+store_flush_end(struct store *s)
+{
+    spin_unlock(&s->stamp_lock);
+}
+
+void
 store_flush(struct store_ctx *c, uint32_t at)
 {
+    store_flush_begin(c->store);
     store_flush_below(c, at, store_flush_stamp(c, at));
+    store_flush_end(c->store);
 }
 
 usec_t

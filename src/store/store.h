@@ -342,6 +342,9 @@ void store_unlock(struct store_txn *t);
  * *item is then freed and the old item stays.
  */
 uint64_t store_publish(struct store_txn *t, struct item **item);
+/* The same for a write that depends on the old item, if there is one. A flush by another thread
+ * removes both or neither. store_concat() and store_new_version() also promise that. */
+uint64_t store_publish_derived(struct store_txn *t, struct item **item);
 /* Does store_lock_fields() and store_publish() without a new item, if the key's live item has the
  * same size and form. Otherwise returns false, with nothing changed or locked. */
 bool store_overwrite(struct store_ctx *c, const struct store_spec *spec, uint64_t hash,

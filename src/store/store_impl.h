@@ -236,6 +236,7 @@ struct store {
     _Atomic uint32_t flush_at;      /* store second of a pending flush, 0: none */
     _Atomic uint64_t flush_version; /* its floor */
     struct spin flush_lock;
+    struct spin stamp_lock; /* see store_flush_begin() */
     _Atomic uint64_t ahead; /* lead of versions over the local time of day: whole ms */
     _Atomic usec_t step;    /* time of day minus steady time; changed under flush_lock */
     _Atomic int64_t step_seconds; /* the same, rounded */
@@ -361,6 +362,8 @@ store_moment(const struct store_ctx *c)
 
 /* hlc.c */
 uint64_t store_next_version(struct store_ctx *c, uint64_t above);
+/* Returns the version of a write that depends on t->old. A flush removes both or neither. */
+uint64_t store_derived_version(struct store_txn *t);
 void store_note_removed(struct store_ctx *c, uint64_t version);
 /* True if the version is more than config.clock_ahead_max ahead of the local clock. */
 bool store_is_future(const struct store_ctx *c, uint64_t version);

@@ -266,6 +266,10 @@ void store_flush(struct store_ctx *c, uint32_t at);
 /* Returns a version for store_flush_below() on any node: above all that this store will have
  * issued or seen by store second `at`. */
 uint64_t store_flush_stamp(struct store_ctx *c, uint32_t at);
+/* These enclose store_flush_stamp() and the flush or deletion by prefix that uses it. Otherwise an
+ * incr of another thread could carry an old value past both. Lock no key in between. */
+void store_flush_begin(struct store *s);
+void store_flush_end(struct store *s);
 /* Invalidates all items up to this version at store second `at`; later writes get greater ones.
  * Ignores a version that is not above the flush floor, and caps it at config.clock_ahead_max. */
 void store_flush_below(struct store_ctx *c, uint32_t at, uint64_t version);

@@ -350,12 +350,11 @@ store_forget_as(struct store_txn *t, enum key_fate_kind cause)
     t->found = STORE_MISS;
 }
 
-__attribute__((flatten)) uint64_t
-store_publish(struct store_txn *t, struct item **item)
+static uint64_t
+txn_publish(struct store_txn *t, struct item **item, uint64_t v)
 {
     struct store_ctx *c = t->ctx;
     struct item *it = *item;
-    uint64_t v = store_next_version(c, t->raw != NULL ? item_load_version(t->raw) : 0);
     uint32_t freq = t->old != NULL ? item_reads(t->old) & SEEN_FREQ_MASK
                                    : evict_rank_recall(c->store, t->hash);
 
@@ -367,6 +366,20 @@ store_publish(struct store_txn *t, struct item **item)
     }
     t->changed = true;
     return v;
+}
+
+__attribute__((flatten)) uint64_t
+store_publish(struct store_txn *t, struct item **item)
+{
+    uint64_t old = t->raw != NULL ? item_load_version(t->raw) : 0;
+
+    return txn_publish(t, item, store_next_version(t->ctx, old));
+}
+
+uint64_t
+store_publish_derived(struct store_txn *t, struct item **item)
+{
+    return t->old != NULL ? txn_publish(t, item, store_derived_version(t)) : store_publish(t, item);
 }
 
 bool
@@ -506,7 +519,7 @@ store_concat(struct store_txn *t, bool prepend, struct slice bytes, struct item 
     value_copy(c->store, &to, prepend ? from : big, prepend ? bytes : small);
     value_copy(c->store, &to, prepend ? big : from, prepend ? small : bytes);
     assert(to.left == 0);
-    return store_publish(t, &it) != 0;
+    return store_publish_derived(t, &it) != 0;
 }
 
 bool
@@ -521,7 +534,7 @@ store_new_version(struct store_txn *t, uint64_t cas)
     if (meta & ITEM_HAS_CAS) {
         item_store_word(t->old, meta_cas_at(meta), cas);
     }
-    item_store_version(t->old, store_next_version(t->ctx, item_load_version(t->old)));
+    item_store_version(t->old, store_derived_version(t));
     t->changed = true;
     txn_set_old(t, t->old);
     return true;

@@ -56,8 +56,7 @@ def deletions_spare_other_pools():
 
 
 def deletions_remove_a_counter_that_is_in_use():
-    """The counter's node has one worker, so that only the rounds of the walk interleave with it."""
-    with tenants.files() as f, Cluster(2, "-t", "1", **f.settings) as c:
+    with tenants.files() as f, Cluster(2, "-t", "4", **f.settings) as c:
         c.agree()
         with User(c.node(0), "shop").conn() as conn, User(c.node(1), "shop").conn() as busy:
             keys = records(b"shop:", 20)

@@ -66,11 +66,13 @@ exec_flush_round(struct worker *w, const struct command *c)
     if (c->client_flags > 1 && at > store_seconds(w->ctx) && pending != 0) {
         at = pending; /* the delay counts from the first round */
     }
+    store_flush_begin(w->node->store);
     own = store_flush_stamp(w->ctx, at);
     own = own > c->cas ? own : c->cas; /* the sender's version also covers records in flight */
     again = c->client_flags != 0 &&
             (uint64_t)(store_time_of(own) - store_time_of(c->cas)) >= c->delta;
     store_flush_below(w->ctx, at, again ? c->cas : own);
+    store_flush_end(w->node->store);
     refill_deleted_prefix(w, SLICE(""));
     if (store_flush_floor(w->node->store) > floor) {
         regions_queue_deletion(w, SLICE(""), store_flush_floor(w->node->store));

@@ -126,7 +126,7 @@ sum_publish(struct worker *w, struct store_txn *t, struct store_spec *spec, stru
         return RPL_NO_MEMORY_INCR;
     }
     item_write(w->ctx, item, 0, digits.ptr, digits.len);
-    if (store_publish(t, &item) == 0) {
+    if (store_publish_derived(t, &item) == 0) {
         metric_add(&w->metrics, M_NO_MEMORY, 1);
         return RPL_NO_MEMORY_INCR;
     }

@@ -268,7 +268,7 @@ delete_empty(struct worker *w, const struct command *c, struct store_txn *t)
     };
     struct item *item = store_alloc(w->ctx, &spec);
 
-    if (!item || store_publish(t, &item) == 0) {
+    if (!item || store_publish_derived(t, &item) == 0) {
         return false;
     }
     if (exec_has(c, 'I')) {

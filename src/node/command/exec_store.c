@@ -325,14 +325,15 @@ put_join(struct worker *w, const struct command *c, const struct put *p, struct 
     return RPL_STORED;
 }
 
-/* Replaces the old item. keeps: preserves its expiry. */
+/* Replaces the old item. keeps: preserves its expiry. uses: the write depends on it. */
 static inline enum reply_code
-put_publish(struct worker *w, struct store_txn *t, struct item **item, bool stale, bool keeps)
+put_publish(struct worker *w, struct store_txn *t, struct item **item, bool stale, bool keeps,
+            bool uses)
 {
     uint32_t expires = t->old ? t->hit.expires : 0;
     bool win_sent = t->old && t->hit.win_sent;
 
-    if (store_publish(t, item) == 0) {
+    if ((uses ? store_publish_derived(t, item) : store_publish(t, item)) == 0) {
         metric_add(&w->metrics, M_NO_MEMORY, 1);
         return RPL_NO_MEMORY;
     }
@@ -425,7 +426,7 @@ put_run(struct exec_ctx *x, const struct command *c, const struct put *p, struct
     }
     if (code == RPL_STORED) {
         code = put_joins(p) && t.old ? put_join(w, c, p, &t, *item)
-                                     : put_publish(w, &t, item, stale, keeps);
+                                     : put_publish(w, &t, item, stale, keeps, uses);
     }
     if (code == RPL_STORED) {
         put_describe(&t, r);

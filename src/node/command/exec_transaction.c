@@ -431,7 +431,7 @@ draft_commit(const struct draft *d, struct store_txn *t)
                                    .expires = d->expires };
         struct item *item = item_of(d->x->worker, spec, draft_value(d));
 
-        if (item == NULL || store_publish(t, &item) == 0) {
+        if (item == NULL || store_publish_derived(t, &item) == 0) {
             return false;
         }
     } else {

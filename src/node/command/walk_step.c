@@ -189,7 +189,8 @@ scope_extend(struct worker *w, const struct walk_step *step, struct walk_result 
         if (ret->cursor == 0 && !step->is_of_region) {
             regions_check_scope(w, note.hash, step_writer(w, step));
         }
-        (void)prefix_sync_apply(w, &note);
+        (void)store_delete_prefix(w->ctx, &note);
+        prefix_sync_pass_on(w, &note);
         ret->cursor++;
     }
     if (!step->scope.is_last) {
@@ -219,15 +220,24 @@ note_raise(struct worker *w, struct removal_note *note, struct walk_result *ret)
 }
 
 /* Each node tells the other regions, because the walk may end before it has reached all. */
-static void
-step_apply(struct worker *w, const struct walk_step *step, const struct removal_note *note)
+static enum walk_status
+step_apply(struct worker *w, const struct walk_step *step, struct removal_note *note,
+           struct walk_result *ret)
 {
-    bool travels = prefix_sync_apply(w, note) && !step->is_of_region;
+    store_flush_begin(w->node->store);
+    bool is_late = step->may_raise && !note_raise(w, note, ret);
+    bool travels = !is_late && store_delete_prefix(w->ctx, note) && !step->is_of_region;
 
+    store_flush_end(w->node->store);
+    if (is_late) {
+        return WALK_MORE;
+    }
+    prefix_sync_pass_on(w, note);
     refill_deleted_prefix(w, step->has_scope ? SLICE("") : step->text);
     if (travels) {
         regions_queue_deletion(w, step->has_scope ? SLICE("") : step->text, note->version);
     }
+    return WALK_DONE;
 }
 
 static bool
@@ -281,13 +291,7 @@ step_execute(struct worker *w, const struct walk_step *step, const struct tenant
     }
     enum walk_status status = step->has_scope ? scope_extend(w, step, ret) : WALK_DONE;
 
-    if (status == WALK_DONE && step->may_raise && !note_raise(w, &note, ret)) {
-        return WALK_MORE;
-    }
-    if (status == WALK_DONE) {
-        step_apply(w, step, &note);
-    }
-    return status;
+    return status == WALK_DONE ? step_apply(w, step, &note, ret) : status;
 }
 
 struct walk_result

@@ -8,8 +8,8 @@
 
 #define SEND_EVERY USEC_PER_SEC /* on one link; the walk has told all nodes that it could reach */
 
-static void
-rule_pass_on(struct worker *w, const struct removal_note *note)
+void
+prefix_sync_pass_on(struct worker *w, const struct removal_note *note)
 {
     if (w->node->wal) {
         wal_buffer_put_removal(w->node->wal, w->index, note);
@@ -23,17 +23,8 @@ void
 prefix_sync_learn(struct worker *w, const struct removal_note *note)
 {
     if (store_delete_prefix(w->ctx, note)) {
-        rule_pass_on(w, note);
+        prefix_sync_pass_on(w, note);
     }
-}
-
-bool
-prefix_sync_apply(struct worker *w, const struct removal_note *note)
-{
-    bool is_news = store_delete_prefix(w->ctx, note);
-
-    rule_pass_on(w, note);
-    return is_news;
 }
 
 /* Returns false if the link cannot take them now. */

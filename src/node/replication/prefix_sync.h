@@ -11,7 +11,6 @@
  * simulator.
  */
 #pragma once
-#include <stdbool.h>
 
 struct peers;
 struct removal_note;
@@ -19,8 +18,8 @@ struct worker;
 
 /* Applies a note of kind PREFIX from another node, and logs it if it is new. */
 void prefix_sync_learn(struct worker *w, const struct removal_note *note);
-/* The same for a client's deletion. It is always logged, so that the reply waits for the disk.
- * Returns true if it is new. */
-bool prefix_sync_apply(struct worker *w, const struct removal_note *note);
+/* Logs and sends a note that the store has got. Call it for a client's deletion even if that was
+ * not new, so that the reply waits for the disk. */
+void prefix_sync_pass_on(struct worker *w, const struct removal_note *note);
 /* Sends the rules that the worker's links have not carried yet. */
 void prefix_sync_step(struct peers *p);
