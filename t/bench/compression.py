@@ -47,6 +47,7 @@ LOADS = [Load("json", "JSON of users", ["json"]),
          Load("debian", "Debian's package lists", ["debian"]),
          Load("mix", "JSON, sessions and text, mixed", ["json", "session", "package"]),
          Load("random", "random bytes", ["random"])]
+QUOTED, FILLS = ("mix", "random"), 3  # the README has their figures, each a median of so many
 TRACED = ("json", "random")
 SHORT = "--values json --memory 16 --trace-memory 4 --sample 10000"
 
@@ -178,10 +179,12 @@ def keep_alone(args, program, load, haste=1):
     """What one server keeps. Only a compressor needs paced writes; haste multiplies their rate."""
     key = (program, load.name, haste)
     if key not in args.known:
-        with server.Server("-t", 1, "-m", args.memory, program=program) as node:
-            rate = haste * args.rate * min(1, RATE_BYTES / mean_size(load.kinds))
-            args.known[key] = keep(args, [node], load.kinds,
-                                   rate if program == args.settings.ours else None)
+        is_ours, fills = program == args.settings.ours, []
+        rate = haste * args.rate * min(1, RATE_BYTES / mean_size(load.kinds))
+        for _ in range(min(FILLS, args.settings.rounds) if is_ours and load.name in QUOTED else 1):
+            with server.Server("-t", 1, "-m", args.memory, program=program) as node:
+                fills.append(keep(args, [node], load.kinds, rate if is_ours else None))
+        args.known[key] = statistics.median_low(fills)
     return args.known[key]
 
 

@@ -122,7 +122,7 @@ COMPARISONS = {
     "traces": Comparison(hits.recorded_tables, ["traces"], rounds=1, seconds=0),
     "reserve": Comparison(pools_reserve.tables, ["reserve"], beside_both, rounds=1, seconds=0),
     "flash": Comparison(extstore.tables, ["flash"], rounds=1, seconds=0),
-    "full": Comparison(full.tables, ["full"], rounds=1, seconds=0),
+    "full": Comparison(full.tables, ["full"], rounds=3, seconds=0),
     "failover": Comparison(failover.tables, ["failover"], alone, rounds=4, seconds=0),
     "zone": Comparison(zone.tables, ["zone"], alone, rounds=4, seconds=0),
     "overload": Comparison(overload.tables, ["overload"], beside_proxy, rounds=1, seconds=0),
