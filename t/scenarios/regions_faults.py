@@ -212,7 +212,7 @@ def flush_of_a_team_that_stays_at_home_needs_no_comparison():
         tap.is_(r.gaps(), gaps, "no comparison")
 
 
-def touch_that_misses_in_a_full_region_costs_no_session():
+def write_that_misses_in_a_full_region_costs_no_session():
     with Regions("eu", "us", nodes=2, memory_limit="8m", compression="no") as r:
         write(r["us"], keys_of(b"local:", 3000), b"x" * 10000)
         r.cut("eu", "us")
@@ -221,6 +221,10 @@ def touch_that_misses_in_a_full_region_costs_no_session():
         with r["us"].conn() as c:
             tap.is_({c.ask(b"touch %s 900\r\n" % key) for key in SESSIONS[:50]},
                     {b"NOT_FOUND\r\n"}, "the other side of a cut lacks new sessions")
+            for request in (b"incr %s 1", b"cas %s 0 0 1 7\r\ny", b"replace %s 0 0 1\r\ny",
+                            b"append %s 0 0 1\r\ny"):
+                tap.is_({c.ask(request % key + b"\r\n")[:4] for key in SESSIONS[:50]}, {b"NOT_"},
+                        "%r fails there" % request)
         r["eu"].kill(1)
         r.heal()
         tap.ok(r.sync(), "in sync")
@@ -412,7 +416,7 @@ if __name__ == "__main__":
              third_region_repairs_what_an_empty_one_has_lost, files_bring_lost_changes_back,
              values_come_from_flash, value_that_does_not_fit_removes_the_older_one,
              delayed_flush_travels, flush_of_a_team_that_stays_at_home_needs_no_comparison,
-             touch_that_misses_in_a_full_region_costs_no_session,
+             write_that_misses_in_a_full_region_costs_no_session,
              regions_and_pools_are_added_and_removed, removed_region_brings_no_session_back,
              old_items_are_not_loaded_over_those_of_other_regions,
              flush_of_an_outsider_costs_no_session,

@@ -383,6 +383,7 @@ replicate_miss(struct exec_ctx *x, struct store_txn *t, bool ends_key)
 
     /* The client of such a retry hears of an unknown outcome, and a replica may have its result. */
     if (!w->view || (x->acks.is_retry && x->acks.level == WRITE_LEVEL_QUORUM) ||
+        (!ends_key && regions_carry_writes(w->node, t->key)) ||
         !(view_lacks(w->view, w->view->self, t->key, t->hash, true) ||
           (ends_key && regions_travel(w->node)))) {
         store_unlock(t);

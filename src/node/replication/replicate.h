@@ -35,7 +35,8 @@ void replicate_touch(struct exec_ctx *x, struct store_txn *t);
 void replicate_delete(struct exec_ctx *x, struct store_txn *t);
 /* The same for a command that would have changed the key, had it been here. Its client takes the
  * key for absent, so a value that only another node or a takeover has must not come back.
- * ends_key: it would have removed the key, so it counts as a delete in other regions too. */
+ * ends_key: it would have removed the key, so it counts as a delete in other regions too. Any other
+ * miss spares a key whose values travel, because this region may just not have got it yet. */
 void replicate_miss(struct exec_ctx *x, struct store_txn *t, bool ends_key);
 /* Logs and replicates a record that has not changed the store, and unlocks the key. */
 void replicate_record(struct exec_ctx *x, struct store_txn *t, const struct store_record *r);
@@ -56,7 +57,7 @@ replicate_unlock(struct exec_ctx *x, struct store_txn *t)
 
 /* The same for a command that changes only the expiry time, or marks. Unless it ends the key, its
  * miss spares a session that only an absent node has. A store that has been full may have evicted
- * the key while a replica keeps it, so there each miss counts, unless other regions have it. */
+ * the key while a replica keeps it, so there each miss counts. */
 static inline void
 replicate_unlock_touched(struct exec_ctx *x, struct store_txn *t, bool ends_key)
 {
@@ -65,9 +66,7 @@ replicate_unlock_touched(struct exec_ctx *x, struct store_txn *t, bool ends_key)
         replicate_touch(x, t);
     } else if (__builtin_expect(x->worker->replicates, 0) && ends_key && !t->old) {
         replicate_miss(x, t, true);
-    } else if (t->old || ends_key ||
-               (store_has_been_full(store_of(t->ctx)) &&
-                !regions_carry_writes(x->worker->node, t->key))) {
+    } else if (t->old || ends_key || store_has_been_full(store_of(t->ctx))) {
         replicate_unlock(x, t);
     } else {
         store_unlock(t);
