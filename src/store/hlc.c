@@ -233,11 +233,11 @@ store_turn(struct store_ctx *c, usec_t now)
     }
     uint32_t at = atomic_load_explicit(&s->flush_at, memory_order_relaxed);
     if (at != 0 && c->sec >= at) {
-        store_due_flush(c);
+        store_due_flush(s, c->sec);
     }
     uint64_t due = atomic_load_explicit(&s->prefixes.scopes.due, memory_order_relaxed);
     if (due != 0 && due < c->wall) {
-        prefix_scopes_apply_due(c);
+        prefix_scopes_apply_due(s, c->wall);
     }
 }
 
@@ -293,20 +293,36 @@ store_next_version(struct store_ctx *c, uint64_t above)
     return v;
 }
 
+/* Applies the delayed flushes below a new version, which can be ahead of the loop iteration. */
+static void
+delayed_flushes_pass(struct store *s, uint64_t version)
+{
+    uint32_t at = atomic_load(&s->flush_at);
+    uint64_t due = atomic_load(&s->prefixes.scopes.due);
+
+    if (at != 0 && atomic_load(&s->flush_version) < version) {
+        store_due_flush(s, at);
+    }
+    if (due != 0 && due < version) {
+        prefix_scopes_apply_due(s, version);
+    }
+}
+
 uint64_t
 store_derived_version(struct store_txn *t)
 {
     struct store *s = t->ctx->store;
     uint64_t old = item_load_version(t->old), version = store_next_version(t->ctx, old);
 
+    delayed_flushes_pass(s, version);
     /* Either a flush sees this version when it takes its stamp, or this thread sees the flush. */
     atomic_thread_fence(memory_order_seq_cst);
     spin_wait(&s->stamp_lock);
-    if (!item_may_be_flushed(s, old) || store_liveness(s, t->ctx->sec, t->old) != STORE_FLUSHED) {
+    if (!item_may_be_flushed(s, old) || !store_has_flushed(s, t->key, old)) {
         return version;
     }
-    /* The write counts as made just before the flush, whose stamp is at least one step higher. */
-    return t->changed ? old : version_after(s, old);
+    /* The write counts as made just before the flush. */
+    return store_has_flushed(s, t->key, version_after(s, old)) ? version_after(s, old) : old;
 }
 
 void
@@ -509,16 +525,14 @@ store_flush_floor(struct store *s)
 }
 
 void
-store_due_flush(struct store_ctx *c)
+store_due_flush(struct store *s, uint32_t sec)
 {
-    struct store *s = c->store;
-
     spin_lock(&s->flush_lock);
     uint32_t at = atomic_load_explicit(&s->flush_at, memory_order_relaxed);
-    if (at != 0 && c->sec >= at) {
+    if (at != 0 && sec >= at) {
         store_raise(&s->floor, atomic_load_explicit(&s->flush_version, memory_order_relaxed));
         prefix_rules_publish_locked(s);
-        atomic_store_explicit(&s->flush_at, 0, memory_order_relaxed);
+        atomic_store_explicit(&s->flush_at, 0, memory_order_release);
         stub_save_flush_locked(s);
     }
     spin_unlock(&s->flush_lock);

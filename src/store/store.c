@@ -472,7 +472,7 @@ store_tick(struct store_ctx *c, unsigned budget)
     if (store_is_asked(c->store)) { /* before the requests are looked at */
         atomic_exchange_explicit(&c->store->asked, false, memory_order_acquire);
     }
-    store_due_flush(c);
+    store_due_flush(c->store, c->sec);
     store_calm_clock(c);
     metric_add(c->metrics, M_JUGGLES, 1);
     for (unsigned i = 0; i < budget / 8 + 1 && hashtable_wants_growth(t); i++) {

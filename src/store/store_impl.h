@@ -367,7 +367,7 @@ uint64_t store_derived_version(struct store_txn *t);
 void store_note_removed(struct store_ctx *c, uint64_t version);
 /* True if the version is more than config.clock_ahead_max ahead of the local clock. */
 bool store_is_future(const struct store_ctx *c, uint64_t version);
-void store_due_flush(struct store_ctx *c);
+void store_due_flush(struct store *s, uint32_t sec);
 /* Gradually reduces the lead of versions. For store_tick(). */
 void store_calm_clock(struct store_ctx *c);
 

@@ -337,9 +337,8 @@ prefix_scopes_tally_locked(const struct store *s, const struct removal_note *not
 /* -- for the store and the node ---------------------------------------------------------------- */
 
 void
-prefix_scopes_apply_due(const struct store_ctx *c)
+prefix_scopes_apply_due(struct store *s, uint64_t version)
 {
-    struct store *s = c->store;
     struct prefix_scopes *all = &s->prefixes.scopes;
     uint64_t next = 0;
 
@@ -347,7 +346,7 @@ prefix_scopes_apply_due(const struct store_ctx *c)
     for (uint32_t i = 0; i < LOAD(all->count); i++) {
         struct scope_state *state = &all->scope[i]->state;
 
-        if (state->due != 0 && state->due < c->wall) {
+        if (state->due != 0 && state->due < version) {
             (void)flushed_raise(state, state->due);
             state->due = 0;
             slot_publish(s, i);
@@ -355,7 +354,7 @@ prefix_scopes_apply_due(const struct store_ctx *c)
             next = state->due;
         }
     }
-    STORE(all->due, next);
+    atomic_store(&all->due, next); /* after the flushes, for store_derived_version() */
     spin_unlock(&s->flush_lock);
 }
 

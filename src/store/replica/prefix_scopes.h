@@ -45,8 +45,8 @@ void prefix_scopes_count_locked(struct prefix_scope *scope);
  * has not passed; and in *ret_keys the items that it has killed. */
 uint64_t prefix_scopes_tally_locked(const struct store *s, const struct removal_note *note,
                                     uint64_t *ret_keys);
-/* Applies the delayed flushes that are due. Any thread. */
-void prefix_scopes_apply_due(const struct store_ctx *c);
+/* Applies the delayed flushes that are due below that version. Any thread. */
+void prefix_scopes_apply_due(struct store *s, uint64_t version);
 /* Adds notes for store_read_prefixes(). Returns the next cursor, up to PREFIX_SCOPES_CURSORS. */
 uint64_t prefix_scopes_read(struct store *s, uint64_t since, uint64_t cursor,
                             struct store_removals *ret);

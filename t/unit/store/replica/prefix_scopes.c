@@ -87,6 +87,26 @@ Test(prefix_scopes, later_flush_replaces_one_only_while_its_delay_runs)
     cr_expect(!engine_holds(&e, "a:1", "v"));
 }
 
+Test(prefix_scopes, incr_in_the_iteration_that_passes_a_delayed_flush_keeps_no_value)
+{
+    for (int is_of_all = 0; is_of_all <= 1; is_of_all++) {
+        struct store_txn t;
+
+        (void)engine_set(&e, "a:1", "1");
+        if (is_of_all) {
+            store_flush(e.ctx, store_seconds(e.ctx) + 2);
+        } else {
+            flush_apply(flush_of("a:", 2));
+        }
+        store_advance_versions(e.ctx, e.now + 3 * USEC_PER_SEC);
+        engine_begin(&e, "a:1", &t);
+        cr_assert(store_rewrite(&t, SLICE("2"), 0));
+        store_unlock(&t);
+        engine_pass(&e, 4);
+        cr_expect(!engine_holds(&e, "a:1", "2"), "is_of_all %d", is_of_all);
+    }
+}
+
 Test(prefix_scopes, notes_of_a_store_carry_past_and_delayed_flushes)
 {
     struct store_record old = { .key = SLICE("a:1"), .value = SLICE("v"), .as_of = UINT64_MAX };
