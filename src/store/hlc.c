@@ -13,8 +13,8 @@
 #define VERSION_MS       (UINT64_C(1) << VERSION_MS_SHIFT)
 #define VERSION_LOW_MASK (VERSION_MS - 1) /* counter and tag */
 #define VERSION_TAG_MASK UINT64_C(0xff)
-#define VERSION_USEC     (UINT64_C(4) << 8)  /* steps of the counter */
-#define VERSION_MAX      (UINT64_C(1) << 62) /* in 2163; prevents overflow without a limit */
+#define VERSION_USEC     (UINT64_C(4) << 8)    /* steps of the counter */
+#define VERSION_MAX      (UINT64_C(1) << 62)   /* in 2163; prevents overflow without a limit */
 #define LEAD_MAX         (VERSION_MAX / 4 * 3) /* in 2128: a lead leaves room to advance */
 /* Greatest clock difference between threads: a long loop iteration takes 256 ms. */
 #define TURN_MAX         (256 * VERSION_MS)
@@ -68,8 +68,8 @@ static inline uint64_t
 version_at(const struct store *s, usec_t time)
 {
     usec_t wall = store_wall(s, time);
-    uint64_t version = version_of_ms(wall / USEC_PER_MSEC) +
-                       atomic_load_explicit(&s->ahead, memory_order_acquire);
+    uint64_t version =
+        version_of_ms(wall / USEC_PER_MSEC) + atomic_load_explicit(&s->ahead, memory_order_acquire);
     usec_t lead = lead_time(s, time);
 
     return lead > wall ? num_max_u64(version, version_of_ms(lead / USEC_PER_MSEC)) : version;
@@ -209,6 +209,25 @@ store_follow(struct store *s, uint64_t version, usec_t now)
     }
 }
 
+/* Each node rounds the delay of a flush to its own second, but all take the highest version. So the
+ * flush waits up to a second for the clock to reach that version. Otherwise its floor would push
+ * the versions of all nodes ahead for hours. */
+static bool
+flush_is_due(const struct store_ctx *c, uint32_t at)
+{
+    const struct store *s = c->store;
+
+    if (c->sec != at) {
+        return c->sec > at;
+    }
+    uint64_t version = atomic_load(&s->flush_version);
+    /* Waiting does not help after a backward step, or for a version that no clock follows. */
+    bool is_clock_wrong = store_lead(s, c->now) != 0 ||
+                          version > version_max(s, store_wall(s, c->now) / USEC_PER_MSEC);
+
+    return version <= c->wall + AHEAD_SLACK || is_clock_wrong;
+}
+
 void
 store_turn(struct store_ctx *c, usec_t now)
 {
@@ -232,7 +251,7 @@ store_turn(struct store_ctx *c, usec_t now)
         event_turn(c);
     }
     uint32_t at = atomic_load_explicit(&s->flush_at, memory_order_relaxed);
-    if (at != 0 && c->sec >= at) {
+    if (at != 0 && flush_is_due(c, at)) {
         store_due_flush(c);
     }
     uint64_t due = atomic_load_explicit(&s->prefixes.scopes.due, memory_order_relaxed);
@@ -515,7 +534,7 @@ store_due_flush(struct store_ctx *c)
 
     spin_lock(&s->flush_lock);
     uint32_t at = atomic_load_explicit(&s->flush_at, memory_order_relaxed);
-    if (at != 0 && c->sec >= at) {
+    if (at != 0 && flush_is_due(c, at)) {
         store_raise(&s->floor, atomic_load_explicit(&s->flush_version, memory_order_relaxed));
         prefix_rules_publish_locked(s);
         atomic_store_explicit(&s->flush_at, 0, memory_order_relaxed);

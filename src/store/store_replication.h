@@ -49,7 +49,7 @@ enum store_import {
 struct store_record {
     struct slice key;
     struct slice value; /* empty for a tombstone; ptr is NULL with `pinned` */
-    struct item *item; /* input: or a private item with key and value; the store takes it over */
+    struct item *item;  /* input: or a private item with key and value; the store takes it over */
     /* Output only: a large value, to be read with a value_cursor. */
     struct item *pinned;
     uint32_t client_flags;
@@ -63,8 +63,8 @@ struct store_record {
     /* The record was current at this version; 0: unknown. Set by store_scan(). Prevents
      * STORE_PURGED for records that are old but current. */
     uint64_t as_of;
-    uint8_t ignores; /* enum store_doubts that do not make it STORE_PURGED */
-    bool in_doubt;   /* set by store_merge() if it has ignored a doubt */
+    uint8_t ignores;   /* enum store_doubts that do not make it STORE_PURGED */
+    bool in_doubt;     /* set by store_merge() if it has ignored a doubt */
     uint8_t frequency; /* reads so far, 0..3: only a hint for eviction */
     uint8_t standing;  /* enum store_standing; a scan reports STORE_SPARE or STORE_WRITTEN */
     bool is_bulk;      /* it comes with many others, and has not just been written or read */
@@ -92,9 +92,9 @@ bool store_txn_record(struct store_txn *t, struct store_record *ret);
  * call store_txn_record(). */
 struct store_plain {
     const char *bytes; /* key, then value; valid until store_unlock() */
-    uint32_t    key_len, value_len;
-    uint64_t    version;
-    uint8_t     frequency;
+    uint32_t key_len, value_len;
+    uint64_t version;
+    uint8_t frequency;
 };
 bool store_txn_record_plain(const struct store_txn *t, struct store_plain *ret);
 /* For an absent key that replicas may still have: yields a tombstone with a new version and
@@ -102,8 +102,8 @@ bool store_txn_record_plain(const struct store_txn *t, struct store_plain *ret);
 bool store_txn_absent_record(struct store_txn *t, struct store_record *ret);
 
 enum store_merged {
-    STORE_MERGED, /* applied */
-    STORE_OLDER,  /* no change was needed */
+    STORE_MERGED,  /* applied */
+    STORE_OLDER,   /* no change was needed */
     STORE_REFUSED, /* flushed, or out of memory */
     STORE_FUTURE,  /* beyond config.clock_ahead_max: a clock is wrong */
     STORE_PURGED,  /* a newer record of the key was removed, or may have been */
@@ -271,7 +271,8 @@ uint64_t store_flush_stamp(struct store_ctx *c, uint32_t at);
 void store_flush_begin(struct store *s);
 void store_flush_end(struct store *s);
 /* Invalidates all items up to this version at store second `at`; later writes get greater ones.
- * Ignores a version that is not above the flush floor, and caps it at config.clock_ahead_max. */
+ * Ignores a version that is not above the flush floor, and caps it at config.clock_ahead_max.
+ * A delayed flush waits up to one more second for the clock to reach its version. */
 void store_flush_below(struct store_ctx *c, uint32_t at, uint64_t version);
 /* Returns the steady time of the next delayed flush of any keys, or INT64_MAX. Takes no lock. */
 usec_t store_flush_due(const struct store_ctx *c);
@@ -299,7 +300,7 @@ enum store_scan_kind {
     STORE_VERIFIED = 1,
     STORE_UNVERIFIED = 2,
     STORE_ANY = 3,
-    STORE_NO_VALUES = 4,       /* an option: of a value only the length is set */
+    STORE_NO_VALUES = 4,        /* an option: of a value only the length is set */
     STORE_NO_DECOMPRESSION = 8, /* the same for compressed values only */
     STORE_LEFTOVERS = 16,       /* a further kind: store_flash.h */
     STORE_REMOVES_DEAD = 32     /* an option: the scan removes the dead items that it meets */
@@ -308,8 +309,8 @@ enum store_scan_kind {
  * Keys form 16 groups, by four bits of their partition. The hash table knows each item's group, so
  * a scan for a few partitions reads few items. A set of groups has one bit for each.
  */
-#define STORE_GROUPS_ALL 0xffffu
-#define STORE_GROUP_SHIFT 52
+#define STORE_GROUPS_ALL       0xffffu
+#define STORE_GROUP_SHIFT      52
 #define STORE_ONLY_GROUPS(set) ((STORE_GROUPS_ALL & ~(set)) << 16) /* an option of a scan */
 
 /* Returns the set with the group of a key's hash. */
@@ -346,9 +347,9 @@ struct store_removals {
 static inline struct removal_note
 store_floor_note(unsigned part, uint64_t version)
 {
-    return (struct removal_note){
-        .kind = REMOVAL_NOTE_FLOOR, .hash = (uint64_t)part << STORE_PART_SHIFT, .version = version
-    };
+    return (struct removal_note){ .kind = REMOVAL_NOTE_FLOOR,
+                                  .hash = (uint64_t)part << STORE_PART_SHIFT,
+                                  .version = version };
 }
 
 /* Reads the next notes, which may be none. *cursor starts at 0 and stays below 2^32. Returns false

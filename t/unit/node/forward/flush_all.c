@@ -100,7 +100,7 @@ Test(flush_all, all_nodes_end_with_one_floor_whatever_clock_is_ahead)
 {
     static const struct {
         unsigned node;
-        usec_t   ahead;
+        usec_t ahead;
     } rows[] = { { 1, SEC / 10 }, { 2, 3 * SEC }, { 0, 6 * SEC } };
 
     for (size_t k = 0; k < sizeof rows / sizeof rows[0]; k++) {
@@ -126,6 +126,21 @@ Test(flush_all, delayed_flush_ends_with_one_floor)
     cr_expect(has(1));
     pass(3 * SEC);
     cr_expect(!has(1));
+    cr_expect(floor_of(0) == floor_of(1) && floor_of(0) == floor_of(2));
+}
+
+Test(flush_all, delayed_flush_at_the_turn_of_a_second_puts_no_floor_ahead_of_the_clocks)
+{
+    mesh_wait(&m, 2 * SEC - m.node[0].now % SEC - USEC_PER_MSEC);
+    m.node[1].now += 2 * USEC_PER_MSEC; /* only this node is in the next second */
+    mesh_wait(&m, 0);
+    put(0);
+    say(0, "flush_all 2\r\n");
+    for (unsigned step = 0; step < 20; step++) {
+        pass(SEC / 10);
+        cr_assert_leq(store_time_of(floor_of(0)), m.node[1].now, "step %u", step);
+    }
+    cr_expect(!has(0), "the delay has passed");
     cr_expect(floor_of(0) == floor_of(1) && floor_of(0) == floor_of(2));
 }
 
