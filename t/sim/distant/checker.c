@@ -7,7 +7,6 @@
 #define POLL_EVERY MSEC(100)
 #define MARGIN     MSEC(50)   /* for the steps of an agent */
 #define TTL_MARGIN SECONDS(2) /* expiry times are whole seconds */
-#define LEAD_MAX   SECONDS(1) /* of versions; a delayed flush is due at a whole second */
 #define FLASH_WAIT SECONDS(1)
 
 enum way { WAY_NONE, WAY_WRITES, WAY_DELETES };
@@ -142,8 +141,7 @@ region_watch(const struct region *r)
         if (!m->host.running) {
             continue;
         }
-        if (machine_time_since(m, store_version_of_time(HOST_START + now)) >
-            globe.skew + LEAD_MAX) {
+        if (machine_time_since(m, store_version_of_time(HOST_START + now)) > globe.skew + MARGIN) {
             sim_fail(&globe.world, "the versions of r%u run ahead of all clocks", r->index);
         }
         if (!regions_pool_of(settings_pools(m->host.node->settings), SLICE("x:"))) {
