@@ -250,17 +250,37 @@ clients_flood(struct region *r)
     sim_need(q == NULL || buf_printf(&q->out, "mn\r\n"));
 }
 
+static void
+calls_send(struct region *r, enum call_verb verb, const char *pools)
+{
+    for (unsigned key = 0; key < KEYS; key++) {
+        if (strchr(pools, key_name(key)[0]) != NULL) {
+            call_send((struct call){ .verb = verb, .region = r, .key = key });
+        }
+    }
+}
+
+static void
+replies_await(void)
+{
+    while (waiting > 0) {
+        globe_run(MSEC(10));
+    }
+}
+
+void
+clients_change_all(struct region *r, enum call_verb verb, const char *pools)
+{
+    replies_await(); /* a region has at most one change of a key under way */
+    calls_send(r, verb, pools);
+    replies_await();
+}
+
 void
 clients_audit(const char *pools)
 {
     EACH_REGION (r) {
-        for (unsigned key = 0; key < KEYS; key++) {
-            if (strchr(pools, key_name(key)[0]) != NULL) {
-                call_send((struct call){ .verb = CALL_GET, .region = r, .key = key });
-            }
-        }
+        calls_send(r, CALL_GET, pools);
     }
-    while (waiting > 0) {
-        globe_run(MSEC(10));
-    }
+    replies_await();
 }

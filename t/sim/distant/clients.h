@@ -13,5 +13,7 @@ void clients_flush(struct region *r);
 /* Writes and deletes keys that the checker does not know, so that others are evicted and the notes
  * on removals overflow. */
 void clients_flood(struct region *r);
+/* Sets or deletes all keys of these KEY_POOLS in one region, and waits for the replies. */
+void clients_change_all(struct region *r, enum call_verb verb, const char *pools);
 /* Reads all keys of these KEY_POOLS in all regions, and waits for the replies. */
 void clients_audit(const char *pools);

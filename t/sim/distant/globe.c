@@ -142,6 +142,14 @@ machine_sees(const struct machine *m, const struct machine *other)
     return n != NULL && n->state == MEMBER_ALIVE && n->info.nonce == host_nonce(&other->host);
 }
 
+bool
+machine_is_primary(const struct machine *m, struct slice key)
+{
+    const struct view *v = atomic_load(&m->host.node->view);
+
+    return v != NULL && view_primary(v, key, store_hash(key)) == v->self;
+}
+
 struct machine *
 globe_machine_of(const struct store *s)
 {

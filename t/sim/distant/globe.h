@@ -90,6 +90,8 @@ struct machine *globe_machine_of(const struct store *s);
 struct machine *region_any_node(struct region *r);
 /* True if the node's view has that machine's process as a live member. */
 bool machine_sees(const struct machine *m, const struct machine *other);
+/* True if the node is the primary of the key by its own view. */
+bool machine_is_primary(const struct machine *m, struct slice key);
 /* Empties the disk and the flash file of a machine that does not run. */
 void machine_wipe(struct machine *m);
 

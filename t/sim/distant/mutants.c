@@ -11,10 +11,10 @@ enum mutant mutant_current;
 const char *
 mutant_word(enum mutant m)
 {
-    static const char *const word[MUTANTS] = { "none",      "uncompared", "noteless",
-                                               "markless",  "paired",     "unchecked",
-                                               "absent",    "evicted",    "untouched",
-                                               "unflushed", "unrepeated", "only-abroad" };
+    static const char *const word[MUTANTS] = {
+        "none",   "uncompared", "copyless",  "noteless",  "markless",   "paired",     "unchecked",
+        "absent", "evicted",    "untouched", "unflushed", "unrepeated", "only-abroad"
+    };
 
     return word[m];
 }
@@ -191,7 +191,11 @@ __typeof__(region_link_list) __real_region_link_list, __wrap_region_link_list;
 bool
 __wrap_region_link_list(struct region_link *l, const struct region_entry *e, const char *name)
 {
+    const struct machine *m = globe_machine_of(l->context->node->store);
+
     return mutant_current == MUTANT_UNCOMPARED ||
+           (mutant_current == MUTANT_COPYLESS &&
+            !machine_is_primary(m, slice_of(name, e->key_len))) ||
            (mutant_current == MUTANT_PAIRED && pair_is_bystander(l)) ||
            __real_region_link_list(l, e, name);
 }

@@ -8,6 +8,7 @@
 enum mutant {
     MUTANT_NONE,
     MUTANT_UNCOMPARED,  /* a comparison lists nothing */
+    MUTANT_COPYLESS,    /* it lists only the keys of which the node is the primary */
     MUTANT_NOTELESS,    /* it ignores the notes on removals */
     MUTANT_MARKLESS,    /* records count as current, whatever their region has missed */
     MUTANT_PAIRED,      /* only a region that has had a fault takes part */

@@ -2,6 +2,7 @@
 #include "clients.h"
 #include "cluster/view.h"
 #include "node/stats/sync_verdict.h"
+#include "store/store_replication.h"
 
 #define STEP      MSEC(100)
 #define SYNC_MAX  SECONDS(100)
@@ -446,6 +447,51 @@ wild_round(bool is_last)
     are_pools_new = false;
 }
 
+/* Stands for evictions that the replicas do not follow. A flood would evict the copies too. */
+static void
+primaries_evict(struct region *r, const char *pools)
+{
+    EACH_MACHINE (m, r) {
+        for (unsigned key = 0; m->host.running && key < KEYS; key++) {
+            struct slice name = slice_of(key_name(key), strlen(key_name(key)));
+
+            if (strchr(pools, name.ptr[0]) != NULL && machine_is_primary(m, name)) {
+                (void)store_drop_foreign(m->host.loop[1].worker->ctx, name, store_hash(name),
+                                         UINT64_MAX);
+            }
+        }
+    }
+}
+
+/* Only replicas hold the values whose deletes a full queue loses. A primary dies after the
+ * comparison, so that its replicas serve what they have kept. */
+static void
+copies_round(struct region *holder)
+{
+    static const char pools[] = "wad";
+    struct region *deleter = &globe.region[(holder->index + 1) % globe.count];
+    size_t queue_limit = globe.queue_limit;
+
+    if (holder->nodes == 1 || !holder->is_listed || !deleter->is_listed) {
+        return;
+    }
+    clients_change_all(holder, CALL_SET, pools);
+    sync_await(globe.world.now + globe.skew + MSEC(20)); /* the deletes are later by all clocks */
+    sim_trace(&globe.world, "r%u: the primaries evict their keys", holder->index);
+    holder->troubled_at = globe.world.now;
+    primaries_evict(holder, pools);
+    globe_cut(deleter, holder, true);
+    globe.queue_limit = 1;
+    clients_change_all(deleter, CALL_DELETE, pools);
+    globe_run(STEP);
+    globe.queue_limit = queue_limit;
+    globe_cut(deleter, holder, false);
+    sync_await(globe.world.now + MSEC(20));
+    fault_begin(holder, FAULT_CRASH);
+    clients_audit(pools); /* the crash causes another comparison, which would hide the values */
+    regions_settle(true);
+}
+
 void
 script_play(void)
 {
@@ -465,5 +511,8 @@ script_play(void)
         } else {
             wild_round(round == 2);
         }
+    }
+    if (globe.kind == GLOBE_WILD && globe_random(2) == 0) {
+        copies_round(region_any());
     }
 }
