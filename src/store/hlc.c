@@ -209,6 +209,49 @@ store_follow(struct store *s, uint64_t version, usec_t now)
     }
 }
 
+/* Each node rounds the delay of a flush to its own second, but all take the highest version. So the
+ * flush waits up to a second for the clock to reach that version. Otherwise its floor would push
+ * the versions of all nodes ahead for hours. */
+static bool
+flush_is_due(const struct store_ctx *c, uint32_t at)
+{
+    const struct store *s = c->store;
+
+    if (c->sec != at) {
+        return c->sec > at;
+    }
+    uint64_t version = atomic_load(&s->flush_version);
+    /* Waiting does not help after a backward step, or for a version that no clock follows. */
+    bool is_clock_wrong = store_lead(s, c->now) != 0 ||
+                          version > version_max(s, store_wall(s, c->now) / USEC_PER_MSEC);
+
+    return version <= c->wall + AHEAD_SLACK || is_clock_wrong;
+}
+
+/* Applies the delayed flush of that second, unless another has replaced it. */
+static void
+flush_apply(struct store *s, uint32_t at)
+{
+    spin_lock(&s->flush_lock);
+    if (at == atomic_load_explicit(&s->flush_at, memory_order_relaxed)) {
+        store_raise(&s->floor, atomic_load_explicit(&s->flush_version, memory_order_relaxed));
+        prefix_rules_publish_locked(s);
+        atomic_store_explicit(&s->flush_at, 0, memory_order_release);
+        stub_save_flush_locked(s);
+    }
+    spin_unlock(&s->flush_lock);
+}
+
+void
+store_due_flush(struct store_ctx *c)
+{
+    uint32_t at = atomic_load(&c->store->flush_at);
+
+    if (at != 0 && flush_is_due(c, at)) {
+        flush_apply(c->store, at);
+    }
+}
+
 void
 store_turn(struct store_ctx *c, usec_t now)
 {
@@ -231,9 +274,8 @@ store_turn(struct store_ctx *c, usec_t now)
     if (atomic_load_explicit(&s->watched, memory_order_relaxed) != 0) {
         event_turn(c);
     }
-    uint32_t at = atomic_load_explicit(&s->flush_at, memory_order_relaxed);
-    if (at != 0 && c->sec >= at) {
-        store_due_flush(s, c->sec);
+    if (atomic_load_explicit(&s->flush_at, memory_order_relaxed) != 0) {
+        store_due_flush(c);
     }
     uint64_t due = atomic_load_explicit(&s->prefixes.scopes.due, memory_order_relaxed);
     if (due != 0 && due < c->wall) {
@@ -301,7 +343,7 @@ delayed_flushes_pass(struct store *s, uint64_t version)
     uint64_t due = atomic_load(&s->prefixes.scopes.due);
 
     if (at != 0 && atomic_load(&s->flush_version) < version) {
-        store_due_flush(s, at);
+        flush_apply(s, at);
     }
     if (due != 0 && due < version) {
         prefix_scopes_apply_due(s, version);
@@ -458,7 +500,7 @@ store_flush_below(struct store_ctx *c, uint32_t at, uint64_t version)
     spin_lock(&s->flush_lock);
     if (version > atomic_load_explicit(&s->floor, memory_order_relaxed)) {
         atomic_store_explicit(&s->flush_version, version, memory_order_relaxed);
-        atomic_store_explicit(&s->flush_at, now ? 0 : at, memory_order_relaxed);
+        atomic_store_explicit(&s->flush_at, now ? 0 : at, memory_order_release);
         if (now) {
             atomic_store_explicit(&s->floor, version, memory_order_relaxed);
             prefix_rules_publish_locked(s);
@@ -522,18 +564,4 @@ store_flush_floor(struct store *s)
 
     store_flush_state(s, &floor, &at, &version);
     return floor;
-}
-
-void
-store_due_flush(struct store *s, uint32_t sec)
-{
-    spin_lock(&s->flush_lock);
-    uint32_t at = atomic_load_explicit(&s->flush_at, memory_order_relaxed);
-    if (at != 0 && sec >= at) {
-        store_raise(&s->floor, atomic_load_explicit(&s->flush_version, memory_order_relaxed));
-        prefix_rules_publish_locked(s);
-        atomic_store_explicit(&s->flush_at, 0, memory_order_release);
-        stub_save_flush_locked(s);
-    }
-    spin_unlock(&s->flush_lock);
 }

@@ -271,7 +271,8 @@ uint64_t store_flush_stamp(struct store_ctx *c, uint32_t at);
 void store_flush_begin(struct store *s);
 void store_flush_end(struct store *s);
 /* Invalidates all items up to this version at store second `at`; later writes get greater ones.
- * Ignores a version that is not above the flush floor, and caps it at config.clock_ahead_max. */
+ * Ignores a version that is not above the flush floor, and caps it at config.clock_ahead_max.
+ * A delayed flush waits up to one more second for the clock to reach its version. */
 void store_flush_below(struct store_ctx *c, uint32_t at, uint64_t version);
 /* Returns the steady time of the next delayed flush of any keys, or INT64_MAX. Takes no lock. */
 usec_t store_flush_due(const struct store_ctx *c);
