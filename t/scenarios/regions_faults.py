@@ -231,6 +231,21 @@ def write_that_misses_in_a_full_region_costs_no_session():
         tap.is_(set(read(r["eu"], SESSIONS[:50])), {b"x"}, "they outlast a comparison")
 
 
+def witness_holds_no_region_up():
+    with Regions("eu", "us", nodes=2) as r:
+        r.fronts = {"eu": r["eu"].running()}
+        for name, settings in ("with the settings", {}), ("without", {"regions": None}):
+            r["eu"].add(witness="yes", zone="third", **settings)
+            r["eu"].agree()
+            write(r["eu"], SESSIONS[:50], name.encode())
+            for region in r.names:
+                code, said = r[region].node(0).ctl("regions", "--wait", "60")
+                tap.is_(code, 0, "%s is in sync beside a witness %s" % (region, name), said)
+            r["eu"].kill(len(r["eu"].nodes) - 1)
+            tap.ok(r.sync(), "and after its death", r.describe())
+            tap.is_(set(read(r["us"], SESSIONS[:50])), {name.encode()}, "the changes arrive")
+
+
 def regions_and_pools_are_added_and_removed():
     with Regions("eu", "us", "ap", nodes=2, pools="local prefix=local:\n", regions="",
                  wait=False) as r:
@@ -416,7 +431,7 @@ if __name__ == "__main__":
              third_region_repairs_what_an_empty_one_has_lost, files_bring_lost_changes_back,
              values_come_from_flash, value_that_does_not_fit_removes_the_older_one,
              delayed_flush_travels, flush_of_a_team_that_stays_at_home_needs_no_comparison,
-             write_that_misses_in_a_full_region_costs_no_session,
+             write_that_misses_in_a_full_region_costs_no_session, witness_holds_no_region_up,
              regions_and_pools_are_added_and_removed, removed_region_brings_no_session_back,
              old_items_are_not_loaded_over_those_of_other_regions,
              flush_of_an_outsider_costs_no_session,

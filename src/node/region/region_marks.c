@@ -28,7 +28,8 @@ region_marks_owe(struct region_marks *m, enum region_debt debt)
 static bool
 node_counts(const struct view_node *n)
 {
-    return n->info.nonce != 0 && (n->info.weight > 0 || n->serving);
+    return n->info.nonce != 0 && !cluster_member_is_witness(&n->info) &&
+           (n->info.weight > 0 || n->serving);
 }
 
 static bool
@@ -144,7 +145,7 @@ node_is_quiet(const struct region_marks_input *in)
     const struct view *v = in->view;
 
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        if (n->serving && n->state != MEMBER_ALIVE) {
+        if (n->serving && n->state != MEMBER_ALIVE && !cluster_member_is_witness(&n->info)) {
             return false;
         }
     }
