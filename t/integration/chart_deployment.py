@@ -51,7 +51,8 @@ def replaced_pods_stay_apart(kubectl, release, pool, place_of):
     tap.is_(len(set(map(place_of, pods))), 3, pool + ": the pods are apart after a rollout")
     for count, pod in enumerate(pods, 7):
         delete(kubectl, pod)
-        tap.is_(len(set(map(place_of, start(kubectl, app, count)))), 3, "and after a deletion")
+        tap.is_(len(set(map(place_of, start(kubectl, app, count)))), 3, "and after a deletion",
+                run(*kubectl, "get", "pods", "-o", "wide"))
 
 
 def pod_waits_only_for_a_successor(kubectl, top):

@@ -37,7 +37,7 @@ def tables_fit_the_terminal():
                 lines = re.split(r"\n\n|\nq ends", text)[0].split("\n")[1:]
             tap.ok(len(lines) == count, "has no wrapped line", lines)
         tap.is_(shown("ring")[5], "  %s, %s" % (LONG % 1, LONG % 2), "voters wrap between names")
-        tap.is_([line.split()[1:] for line in shown("stats node --all") if line[:4] == "NAME"],
+        tap.is_([line.split()[1:] for line in shown("stats regions --all") if line[:4] == "NAME"],
                 [[LONG % 0, LONG % 1], [LONG % 2]], "stats --all goes on in a second table")
 
 

@@ -85,7 +85,8 @@ def witness_starts_first_and_holds_nothing():
         tap.ok(poll(lambda: witness.figure("replicas") == 2), "it follows")
         c.synced()
         tap.note(f"resident: {witness.status('VmHWM')} kB")
-        tap.ok(SANITIZED or witness.status("VmHWM") * 1024 < 16e6, "it needs under 16 MB")
+        counters = 2.6e6 if "GCOV_PREFIX" in os.environ else 0
+        tap.ok(SANITIZED or witness.status("VmHWM") * 1024 - counters < 16e6, "it needs under 16 MB")
 
 
 def witness_joins_restarts_and_leaves():
