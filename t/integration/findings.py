@@ -600,6 +600,30 @@ def regions_half_set_up():
             shows(c.node(0), gone="region_login_missing")
 
 
+def flushed_region():
+    with Regions("eu", "us", regions="", wait=False, **NAMED) as r:
+        write(r["eu"].node(0), records(b"session:", 10, b"v"))
+        succeed(r["us"].node(0), "flush")
+        for name in r.names:
+            succeed(r[name].node(0), "config", "set", "regions=" + r.others(name))
+        shows(r["us"].node(0), "region_flushed")
+        r["us"].kill(0)
+        r["us"].start(0, regions=r.others("us"))
+        tap.ok(r.sync(), "it is in sync after a start without files")
+        tap.is_(len(r["us"].node(0).held()), 10, "with all sessions")
+        shows(r["us"].node(0), gone="region_flushed")
+
+
+def region_that_sends_nothing():
+    """One of its nodes lacks the setting, which only that region can see."""
+    with Regions("eu", "us", **NAMED) as r:
+        r.fronts = {"eu": [r["eu"].node(0)]}
+        r["eu"].add(regions=None)
+        r["us"].kill(0)
+        r["us"].start(0)
+        shows(r["us"].node(0), "region_unknown", seconds=180)
+
+
 def long_comparison():
     """A comparison of deletes waits for the lag."""
     with Regions("eu", "us", wait=False, pools="default regions=deletes lag=5m\n", **NAMED) as r:
@@ -615,7 +639,8 @@ if __name__ == "__main__":
                      disk, gateway_that_is_not_asked, zones, certificates, settings_that_do_not_fit,
                      sole_seed, run_without_a_marker, authorities, suspicion, narrowed_tenant,
                      rotation, early_start, small_witness, reserves_that_cannot_grow, overload,
-                     stampede, other_regions, regions_half_set_up, long_comparison],
+                     stampede, other_regions, regions_half_set_up, long_comparison, flushed_region,
+                     region_that_sends_nothing],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")

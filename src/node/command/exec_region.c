@@ -139,6 +139,9 @@ judge_writes(struct worker *w, const struct command *c, struct reply *r)
         bool lacks_room = store_is_full(s) && !store_pool_is_reserved(s, c->key) &&
                           worker_level_of(w, c->key) == WRITE_LEVEL_ONE;
 
+        if (verdict == STORE_REFUSED) {
+            atomic_store(&w->node->regions->declined_at, w->now);
+        }
         r->code = verdict == STORE_PURGED                   ? RPL_EXISTS
                   : verdict == STORE_MISSING && !lacks_room ? RPL_NOT_FOUND
                                                             : RPL_DONE;

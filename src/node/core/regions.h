@@ -35,10 +35,11 @@ struct regions_row {
     enum region_state state;
     char reason[REGIONS_REASON_MAX]; /* printable ASCII; may be empty */
     unsigned percent;                /* of the comparison */
-    uint64_t synced_until; /* a version: each side has the other's earlier changes; 0: unknown */
-    uint64_t queued;       /* changes that it has not acknowledged */
-    bool is_full;          /* further changes are dropped, and a comparison will follow */
-    uint64_t gaps;         /* comparisons that have begun */
+    uint64_t synced_until;   /* a version: each side has the other's earlier changes; 0: unknown */
+    uint64_t received_until; /* a version: its stream has brought the earlier changes */
+    uint64_t queued;         /* changes that it has not acknowledged */
+    bool is_full;            /* further changes are dropped, and a comparison will follow */
+    uint64_t gaps;           /* comparisons that have begun */
     uint64_t sent_bytes, received_bytes;
     uint64_t sent, checked; /* as in a report: the lowest of all members */
 };
@@ -55,6 +56,7 @@ struct regions {
 
     _Atomic uint64_t check_until;    /* see node/region/region_marks.h */
     _Atomic uint64_t unlisted_until; /* no other region has listed this one then */
+    _Atomic usec_t declined_at;      /* a flush that stayed here last kept a value out; 0: never */
     _Atomic uint64_t view_seen;      /* the agent uses no earlier view; 0: there is no agent */
     _Atomic bool has_hidden_scope;   /* regions_check_scope() has met a prefix within a pool */
     usec_t log_at;                   /* of the maintenance thread */

@@ -208,7 +208,9 @@ status_take(struct region_link *l, const struct region_status *s)
     } else if (strcmp(s->name, l->region.name) != 0) {
         trouble_note(l, REGION_REFUSED, "the address leads to region %s", s->name);
     } else if (!s->knows_sender) {
-        trouble_note(l, REGION_REFUSED, "its setting regions lacks %s", l->context->name);
+        trouble_note(l, REGION_REFUSED,
+                     "its setting regions lacks %s, or its gateway has a key_prefix",
+                     l->context->name);
     } else if (off != 0) {
         trouble_note(l, REGION_REFUSED, "its clock is %lld s %s; check NTP",
                      (long long)((off > 0 ? off : -off) / USEC_PER_SEC),

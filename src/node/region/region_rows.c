@@ -64,6 +64,7 @@ region_rows_make(const struct region_marks *m, const struct region_marks_input *
 {
     const struct region_link *l = &in->link[link];
     struct regions_row row = { .synced_until = m->synced_until[link],
+                               .received_until = l->received_until,
                                .queued = region_link_queued(l),
                                .is_full = l->is_full,
                                .gaps = c->count,

@@ -7,7 +7,8 @@
 #include "settings/region_list.h"
 #include "store/store_replication.h"
 
-#define FAR_BEHIND (60 * USEC_PER_SEC)
+#define FAR_BEHIND     (60 * USEC_PER_SEC)
+#define DECLINED_SHOWN (3600 * USEC_PER_SEC)
 
 static void
 row_check(struct finding_list *l, const struct regions_row *row, usec_t clock)
@@ -21,6 +22,10 @@ row_check(struct finding_list *l, const struct regions_row *row, usec_t clock)
                                                                 : FINDING_region_unknown;
 
         finding_list_add(l, id, 0, "%s\t%s", row->name, row->reason);
+    } else if (row->state == REGION_COMPARING &&
+               clock - store_time_of(row->received_until) > FAR_BEHIND) {
+        finding_list_add(l, FINDING_region_unknown, 0,
+                         "%s\tit does not confirm that its changes were sent", row->name);
     } else if (row->state == REGION_COMPARING) {
         finding_list_add(l, FINDING_region_comparing, 100 - row->percent, "%s\t%u %%%s%s",
                          row->name, row->percent, row->reason[0] != '\0' ? ", " : "", row->reason);
@@ -42,10 +47,13 @@ region_findings_add(struct finding_list *l, const struct worker *w)
     bool is_set = region_list_is_set(n->settings);
     struct regions_row row[REGIONS_MAX];
     unsigned count = stats_regions_rows(n, row);
+    usec_t declined_at = atomic_load(&n->regions->declined_at);
 
     for (unsigned i = 1; i < count; i++) {
         row_check(l, &row[i], store_time_of(store_version_at(n->store, w->now)));
     }
+    finding_list_add_if(l, FINDING_region_flushed,
+                        is_set && declined_at != 0 && w->now - declined_at < DECLINED_SHOWN);
     finding_list_add_if(l, FINDING_regions_unset,
                         travels && !is_set && settings_holds_keys(n->settings));
     finding_list_add_if(l, FINDING_regions_unused, is_set && !travels);
