@@ -255,7 +255,8 @@ check_removal(void *arg, const struct removal_note *note)
 {
     (void)arg;
     assert(note->kind < REMOVAL_NOTE_KINDS && note->version <= RECORD_VERSION_MAX);
-    assert(note->kind == REMOVAL_NOTE_KEY ? note->index == 0 : note->touches == 0);
+    assert(note->kind == REMOVAL_NOTE_KEY || note->kind == REMOVAL_NOTE_RUN ? note->index == 0
+                                                                            : note->touches == 0);
 }
 
 static void
