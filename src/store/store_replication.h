@@ -402,6 +402,7 @@ enum store_lone {
     STORE_LONE_FORGETS = 1, /* it still has its own flushes and removals, and must pass none on */
     STORE_LONE_YIELDS = 2,  /* its values give way to any record, and leave no note */
     STORE_LONE_LOGGED = 4,  /* its files would bring all that back; holds for one call longer */
+    STORE_LONE_MIXED = 8,   /* its values are not all unverified yet, and look like the cluster's */
 };
 
 /* Call before the node uses the cluster's ring. A former member is like the other side of a split,
@@ -409,6 +410,9 @@ enum store_lone {
 void store_end_lone_life(struct store *s, bool was_member, usec_t now);
 /* Returns true while the ownership walk has to wait. are_marked: none is due. One thread. */
 bool store_step_lone_life(struct store_ctx *c, bool are_marked, unsigned budget);
+/* Call when the ownership walk has ended, before the resync. From then on only unverified records
+ * can be the node's own, so every other removal leaves a note, whatever its version. */
+void store_note_lone_marked(struct store *s);
 bool store_is_lone(struct store *s, unsigned stages);
 
 /* -- deletions by prefix: prefix_rules.h ------------------------------------------------------- */

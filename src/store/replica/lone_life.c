@@ -15,8 +15,10 @@ store_end_lone_life(struct store *s, bool was_member, usec_t now)
         has_past = store_newest_removal(s, part) != 0;
     }
     if (has_past) { /* the margin covers the workers that do not have the new ring yet */
+        unsigned yields = STORE_LONE_YIELDS | STORE_LONE_MIXED;
+
         s->lone_until = was_member ? 0 : store_version_at(s, now + USEC_PER_SEC);
-        s->lone = STORE_LONE_FORGETS | STORE_LONE_LOGGED | (was_member ? 0 : STORE_LONE_YIELDS);
+        s->lone = STORE_LONE_FORGETS | STORE_LONE_LOGGED | (was_member ? 0 : yields);
     }
 }
 
@@ -31,12 +33,23 @@ record_sweep(void *arg, const struct store_record *r)
     }
 }
 
+void
+store_note_lone_marked(struct store *s)
+{
+    unsigned next = STORE_LONE_YIELDS | STORE_LONE_LOGGED, stage = next | STORE_LONE_MIXED;
+
+    (void)atomic_compare_exchange_strong(&s->lone, &stage, next);
+}
+
 bool
 store_step_lone_life(struct store_ctx *c, bool are_marked, unsigned budget)
 {
     const unsigned kinds = STORE_ANY | STORE_NO_VALUES | STORE_REMOVES_DEAD;
     struct store *s = c->store;
 
+    if (are_marked) {
+        store_note_lone_marked(s);
+    }
     if (are_marked && s->lone == (STORE_LONE_YIELDS | STORE_LONE_LOGGED) && !store_unverified(s)) {
         s->lone_until = 0;
         s->lone &= ~(unsigned)STORE_LONE_YIELDS;

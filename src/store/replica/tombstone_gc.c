@@ -57,11 +57,20 @@ tombstone_gc_item_note(const struct store *s, const struct item *it)
     return store_key_note(s, key, store_hash(key), item_load_version(it));
 }
 
+/* True if the record may be from this node's time alone (lone_life.c), and must leave no note. The
+ * version does not suffice: the cluster's records have such versions too. */
+static bool
+record_may_be_lone(const struct store *s, uint64_t version, bool is_unverified)
+{
+    return version <= atomic_load_explicit(&s->lone_until, memory_order_relaxed) &&
+           (is_unverified || (s->lone & STORE_LONE_MIXED) != 0);
+}
+
 static void
 removal_note(struct store_ctx *c, struct removal_note key, uint16_t touches)
 {
     key.touches = touches;
-    if (key.version > atomic_load_explicit(&c->store->lone_until, memory_order_relaxed)) {
+    if (!record_may_be_lone(c->store, key.version, false)) {
         removals_add(&c->store->removals, &key, c->wall);
     }
 }
@@ -94,8 +103,9 @@ item_note(struct store_ctx *c, const struct item *it)
 {
     uint32_t meta = item_meta(it);
     enum store_found found = store_liveness(c->store, c->sec, it);
+    bool is_lone = record_may_be_lone(c->store, item_load_version(it), meta_is_unverified(meta));
 
-    if (found != STORE_FLUSHED) { /* the flush rejects all older records */
+    if (!is_lone && found != STORE_FLUSHED) { /* the flush rejects all older records */
         removal_note(c, tombstone_gc_item_note(c->store, it), item_ext(it, meta).touches);
     }
     store_note_removed(c, item_load_version(it));

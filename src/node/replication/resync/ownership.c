@@ -196,6 +196,7 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
         assert(walk->held_number < v->held_number); /* a walk never returns to an older view */
         walk->held_number = v->held_number;
         if (!walk_widen(walk, strays_find(v))) {
+            store_note_lone_marked(n->store);
             atomic_store_explicit(&n->swept, v->held_number, memory_order_release);
             s.marks = false;
         }
@@ -219,6 +220,7 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
     if (has_ended) {
         walk->cursor = 0;
         walk->groups = roles_change(walk, v) | (s.reviews ? 0 : STORE_GROUPS_ALL);
+        store_note_lone_marked(n->store);
         atomic_store_explicit(&n->swept, walk->held_number, memory_order_release);
     }
     return !has_ended || (walk->groups != 0 && s.reviews) || more;

@@ -34,6 +34,7 @@ join(bool was_member)
     while (store_step_lone_life(e.ctx, false, 16)) {
     }
     (void)store_mark_unverified(e.ctx, SLICE("key"), store_hash(SLICE("key")), UINT64_MAX);
+    store_note_lone_marked(e.store);
 }
 
 static bool
@@ -135,6 +136,39 @@ Test(lone_life, value_that_expires_during_the_handoff_leaves_no_note)
     engine_pass(&e, 5);
     cr_expect(takes_old_record());
     cr_expect_eq(notes_count(), 0);
+}
+
+Test(lone_life, value_that_expires_before_it_is_marked_leaves_no_note)
+{
+    engine_put(&e, "key", SLICE("alone"), 2, 0);
+    store_end_lone_life(e.store, false, e.now);
+    while (store_step_lone_life(e.ctx, false, 16)) {
+    }
+    engine_pass(&e, 5);
+    cr_expect(takes_old_record());
+    cr_expect_eq(notes_count(), 0);
+}
+
+Test(lone_life, cluster_record_that_is_removed_during_the_handoff_outdates_older_ones)
+{
+    for (int expires = 0; expires < 2; expires++) {
+        teardown();
+        setup();
+        struct store_record r = { .key = SLICE("key"),
+                                  .value = SLICE("newer"),
+                                  .version = old + 1,
+                                  .expires = store_seconds(e.ctx) + 2 };
+
+        engine_set(&e, "key", "alone");
+        join(false);
+        cr_assert_eq(store_merge(e.ctx, &r), STORE_MERGED);
+        if (expires) {
+            engine_pass(&e, 5);
+        } else {
+            store_drop_outdated(e.ctx, r.key, store_hash(r.key), r.version);
+        }
+        cr_expect(!takes_old_record(), "expires: %d", expires);
+    }
 }
 
 Test(lone_life, former_member_forgets_its_flush_but_not_its_deletes)
