@@ -291,6 +291,21 @@ op_version(const struct history *h, const struct operation *o)
     return version;
 }
 
+/* True if the tombstone of a write that missed outranks o. Versions do not order a lone node's
+ * write: it yields to any record of the cluster (store/replica/lone_life.c). */
+static bool
+op_is_cleared(const struct history *h, const struct operation *o, uint64_t version)
+{
+    const struct key_log *l = &h->key[o->key].log;
+
+    for (const struct key_event *e = l->event; e < l->event + l->count; e++) {
+        if (e->kind == KEY_CLEARED && e->host != o->host && history_check_was_lone(h, o)) {
+            return true;
+        }
+    }
+    return key_log_has(l, KEY_CLEARED, version + 1);
+}
+
 /* True if a write with a higher version than o is gone, and has taken the value of o along. It was
  * evicted, on another side even before o; or it was lost, and an invalidation stands for it. */
 static bool
@@ -308,7 +323,7 @@ op_is_outdated(const struct history *h, const struct operation *o)
             return true;
         }
     }
-    return exempts(EXEMPT_LAST_CLEARED, key_log_has(l, KEY_CLEARED, version + 1)) ||
+    return exempts(EXEMPT_LAST_CLEARED, op_is_cleared(h, o, version)) ||
            exempts(EXEMPT_LAST_INVALIDATED, key_log_has(l, KEY_INVALIDATED, version + 1)) ||
            exempts(EXEMPT_LAST_NEWER_EVICTED, key_log_was_evicted(l, version + 1, 0, o->began));
 }
