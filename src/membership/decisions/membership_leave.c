@@ -434,7 +434,9 @@ membership_leave_has_handed_over(const struct membership *c)
     /* Two nodes that stop at once must not each count on the other. With one replica, a dead node
      * stays the successor of some keys. */
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        if ((n->serving || (n->in_ring && n->place == RING_UP)) && n->info.weight > 0 &&
+        bool is_successor = n->in_ring && (n->place == RING_UP || n->place == RING_LEAVING);
+
+        if ((n->serving || is_successor) && n->info.weight > 0 &&
             (n->state != MEMBER_ALIVE || !node_stays(c, n))) {
             return false;
         }
