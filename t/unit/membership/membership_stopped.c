@@ -366,6 +366,27 @@ Test(membership_stopped, node_that_stops_during_its_resync_counts_on_no_successo
     cr_expect(zero(uint, successors_count()));
 }
 
+Test(membership_stopped, node_counts_on_no_successor_that_died_during_its_drain)
+{
+    struct membership_out out;
+
+    cluster_with_disks(4, "1", "all", false);
+    for (int i = 0; i < 4; i++) {
+        set(i, "remove_dead_after", "0");
+        world.node[i].copies_late = true;
+    }
+    membership_leave(world.node[3].control, true, world.now, &out);
+    obey(3, &out);
+    pass(SEC);
+    stop(3);
+    pass(10 * SEC);
+    for (int i = 0; i < 3; i++) {
+        world.node[i].copies_late = false;
+    }
+    stop_cleanly(0, false);
+    cr_expect(zero(uint, successors_count()));
+}
+
 Test(membership_stopped, node_with_one_replica_keeps_the_keys_of_a_dead_successor)
 {
     for (int loses = 0; loses < 2; loses++) {
