@@ -259,8 +259,9 @@ option_set(struct parser *p, unsigned id, enum option option, struct slice value
         pool->regions = slice_is(value, "writes")    ? POOL_REGIONS_WRITES
                         : slice_is(value, "deletes") ? POOL_REGIONS_DELETES
                                                      : POOL_REGIONS_NONE;
-        if (pool->regions == POOL_REGIONS_NONE) {
-            error_add(p, "regions: expected writes or deletes");
+        pool->names_regions = true;
+        if (pool->regions == POOL_REGIONS_NONE && !slice_is(value, "none")) {
+            error_add(p, "regions: expected none, writes or deletes");
         }
     } else if (option == LAG && !time_parse(value, POOLS_LAG_MAX, &pool->lag)) {
         error_add(p, "lag: expected a time from 1ms to 5m, such as 10s");

@@ -61,6 +61,7 @@ tenants_print(const struct pools *p, unsigned id, enum pool_right right, struct 
 bool
 pools_print_options(const struct pools *p, unsigned id, struct buf *out)
 {
+    static const char *const regions[] = { "none", "writes", "deletes" };
     const struct pool *pool = &p->pool[id];
     bool ok = true;
 
@@ -73,9 +74,7 @@ pools_print_options(const struct pools *p, unsigned id, struct buf *out)
            (!pool->has_level || buf_printf(out, " level=%s", pools_level_name(pool->level))) &&
            size_print("reserve", pool->reserve, out) && size_print("max", pool->max, out) &&
            time_print("near", pool->near, out) && time_print("refill", pool->refill, out) &&
-           (pool->regions == POOL_REGIONS_NONE ||
-            buf_printf(out, " regions=%s",
-                       pool->regions == POOL_REGIONS_WRITES ? "writes" : "deletes")) &&
+           (!pool->names_regions || buf_printf(out, " regions=%s", regions[pool->regions])) &&
            time_print("lag", pool->lag, out) && tenants_print(p, id, POOL_RIGHT_WRITE, out) &&
            tenants_print(p, id, POOL_RIGHT_READ, out);
 }

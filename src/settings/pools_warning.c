@@ -11,20 +11,43 @@ pool_has_tenant(const struct pools *p, unsigned id)
     return has;
 }
 
-bool
-pools_warning_of(const struct pools *p, unsigned id, unsigned *ret_outer)
+static bool
+pool_travels(const struct pools *p, unsigned id)
+{
+    return p->pool[id].regions != POOL_REGIONS_NONE;
+}
+
+/* Finds a pool that passes the test, and from which the pool with this id takes keys. */
+static bool
+outer_find(const struct pools *p, unsigned id, bool (*test)(const struct pools *, unsigned),
+           unsigned *ret_outer)
 {
     for (const struct pool_prefix *at = p->prefix; at < p->prefix + p->prefix_count; at++) {
-        if (at->pool != id || pool_has_tenant(p, id)) {
+        if (at->pool != id) {
             continue;
         }
         struct slice shorter = slice_of(at->bytes.ptr, at->bytes.len - 1);
-        unsigned outer = shorter.len > 0 ? pools_id_of(p, shorter) : POOLS_DEFAULT;
 
-        if (pool_has_tenant(p, outer)) {
-            *ret_outer = outer;
+        *ret_outer = shorter.len > 0 ? pools_id_of(p, shorter) : POOLS_DEFAULT;
+        if (test(p, *ret_outer)) {
             return true;
         }
     }
     return false;
+}
+
+bool
+pools_warning_of_tenants(const struct pools *p, unsigned id, unsigned *ret_outer)
+{
+    return !pool_has_tenant(p, id) && outer_find(p, id, pool_has_tenant, ret_outer);
+}
+
+bool
+pools_warning_of_regions(const struct pools *p, unsigned id, unsigned *ret_outer)
+{
+    const struct pool *pool = &p->pool[id];
+    enum write_level level = pool->has_level ? pool->level : p->write_level;
+
+    return !pool->names_regions && level != WRITE_LEVEL_QUORUM &&
+           outer_find(p, id, pool_travels, ret_outer);
 }

@@ -114,6 +114,10 @@ def incomplete_or_unsafe_regions_are_refused():
                           (pool(regions="writes", lag="1s"), "lag goes with")):
         passes, said = template(**{**REGION, **values})
         tap.ok(not passes and error in said, error, said[:300])
+    passes, said = template(**{**REGION, **pool(level="quorum", regions="none")})
+    tap.ok(passes and "regions=none" in said, "any pool may stay at home", said[:300])
+    passes, said = template(**{**REGION, "pools": {"default": {"regions": "none"}}})
+    tap.ok(not passes and "needs a pool" in said, "but not all", said[:300])
 
 
 if __name__ == "__main__":

@@ -598,6 +598,10 @@ def regions_half_set_up():
             shows(c.node(0), "region_login_missing", gone="regions_unused")
             users.write_text("ops:pw\nregion:pw\n")
             shows(c.node(0), gone="region_login_missing")
+        pools.write_text(POOLS + "pages prefix=page: refill=300ms\n")
+        shows(c.node(0), "pool_without_regions")
+        pools.write_text(POOLS + "pages prefix=page: refill=300ms regions=none\n")
+        shows(c.node(0), gone="pool_without_regions")
 
 
 def flushed_region():

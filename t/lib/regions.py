@@ -20,7 +20,7 @@ from cluster import AGREE, Cluster, free_ports, poll
 POOLS = """\
 sessions prefix=session: level=all regions=writes
 default regions=deletes lag=1s
-local prefix=local:
+local prefix=local: regions=none
 """
 
 

@@ -202,7 +202,7 @@ def delayed_flush_travels():
 
 
 def flush_of_a_team_that_stays_at_home_needs_no_comparison():
-    pools = "sessions prefix=session: regions=writes\nhome prefix=home: users=team\n"
+    pools = "sessions prefix=session: regions=writes\nhome prefix=home: regions=none users=team\n"
     with Regions("eu", "us", pools=pools) as r, \
             r["eu"].gateway("--tenant=team", "--key-prefix=home:a:") as gateway:
         gaps = r.gaps()
@@ -210,6 +210,12 @@ def flush_of_a_team_that_stays_at_home_needs_no_comparison():
         tap.is_(gateway.once(b"flush_all 1\r\n"), b"OK\r\n", "a delayed flush within its pool")
         tap.ok(poll(lambda: gateway.once(b"mg k\r\n") == b"EN\r\n") and r.sync(), "has applied")
         tap.is_(r.gaps(), gaps, "no comparison")
+        with Server() as old:
+            done = subprocess.run([CTL, "-s", "127.0.0.1:%d" % gateway.port, "takeover",
+                                   "127.0.0.1:%d" % old.port, "--move", "false"],
+                                  capture_output=True, text=True, check=False)
+        tap.ok("--move" in done.stderr and "travel" not in done.stderr,
+               "a takeover for that team gets as far as its move", done.stderr)
 
 
 def write_that_misses_in_a_full_region_costs_no_session():

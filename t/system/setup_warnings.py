@@ -3,6 +3,7 @@
 
 import os
 import shutil
+import subprocess
 import sys
 import tempfile
 
@@ -11,7 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import tap  # noqa: E402
 import tenants  # noqa: E402
-from cluster import Cluster, Node  # noqa: E402
+from cluster import CTL, Cluster, Node  # noqa: E402
 from server import OURS, REFERENCE, program_exists  # noqa: E402
 
 
@@ -70,9 +71,29 @@ def pool_without_users_inside_a_tenants():
         tap.ok(code == 0 and text in said, "config check", said)
 
 
+def pool_that_does_not_say_whether_it_travels():
+    outer = "blog prefix=b: regions=deletes\n"
+    with tenants.files(outer) as f:
+        for line, warns, why in (
+            ("in prefix=b:a: refill=300ms", True, "its deletes would stay at home"),
+            ("in prefix=o prefix=b:a:", True, "one prefix suffices"),
+            ("in prefix=b:a: regions=none", False, "that is intended"),
+            ("in prefix=b:a: regions=writes", False, "it travels"),
+            ("in prefix=b:a: level=quorum", False, "locks cannot travel"),
+            ("in prefix=o", False, "these keys did not travel before"),
+        ):
+            with open(f.pools, "w") as out:
+                out.write(outer + line + "\n")
+            done = subprocess.run([CTL, "config", "check", f.pools], capture_output=True, text=True,
+                                  check=False)
+            said = done.stdout + done.stderr
+            tap.ok((done.returncode, "pool in takes keys out of pool blog" in said) == (0, warns),
+                   why, said)
+
+
 if __name__ == "__main__":
     program_exists()
     if REFERENCE:
         tap.skip_all(OURS)
     tap.run([live_changes_that_outgrow_a_file, disk_that_is_too_small, nodes_beside_a_witness,
-             pool_without_users_inside_a_tenants])
+             pool_without_users_inside_a_tenants, pool_that_does_not_say_whether_it_travels])

@@ -128,7 +128,7 @@ export class Sampler {
 
     // An older node counts this request as an error, so it is asked only if pools travel.
     async #listRegions(cluster) {
-        const travels = this.#pools?.pools.some(({ options }) => /(^| )regions=/.test(options));
+        const travels = this.#pools?.pools.some(({ options }) => /(^| )regions=(?!none)/.test(options));
         const areNew = cluster.members.every((member) => member.protocol_level >= REGIONS_LEVEL);
         return travels || areNew ? this.#list("regions") : [];
     }

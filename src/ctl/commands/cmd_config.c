@@ -60,7 +60,7 @@ pools_check(const struct settings *s, const char *path, struct text_table *wrong
             struct text_table *warnings)
 {
     struct pools_check check = {
-        .path = s->cluster.pools_file, .wrong = wrong, .warnings = warnings
+        .path = s->cluster.pools_file, .wrong = wrong, .warnings = warnings, .has_settings = true
     };
     struct buf text = { 0 }, users = { 0 };
     struct err_detail why;
@@ -98,7 +98,7 @@ text_check(const char *path, struct slice text, struct text_table *wrong,
         return;
     }
     if (pools_check_recognizes(text)) {
-        struct pools_check check = { path, text, SLICE(""), wrong, warnings };
+        struct pools_check check = { path, text, SLICE(""), wrong, warnings, false };
 
         if (pools_check_run(&check, &s) > 0) {
             text_table_add(warnings, SLICE("to check the users too, name the configuration file"));

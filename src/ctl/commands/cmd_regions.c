@@ -358,15 +358,22 @@ cmd_regions_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
 
 /* -- checks for other commands ----------------------------------------------------------------- */
 
-/* Leaves the survey empty unless the options of a pool that the caller sees have that text. */
+static bool
+pools_have(const struct buf *pools, const char *option)
+{
+    return pools->len > 0 && memmem(pools->ptr, pools->len, option, strlen(option)) != NULL;
+}
+
+/* Leaves the survey empty unless the caller sees a pool whose writes travel, or_deletes too. */
 static err_t
-survey_run_for(struct survey *s, const char *option, struct err_detail *d)
+survey_run_for(struct survey *s, bool or_deletes, struct err_detail *d)
 {
     struct buf pools = { 0 };
     err_t e = text_client_reopen(s->poll.link, d);
 
     e = e ? e : stat_query_try(s->poll.link, "stats pools", &pools, d);
-    if (!e && pools.len > 0 && memmem(pools.ptr, pools.len, option, strlen(option))) {
+    if (!e && (pools_have(&pools, "regions=writes") ||
+               (or_deletes && pools_have(&pools, "regions=deletes")))) {
         e = survey_run(s, d);
     }
     buf_free(&pools);
@@ -377,7 +384,7 @@ err_t
 cmd_regions_check_copy(struct subcommand_call *c, struct err_detail *d)
 {
     struct survey s = survey_of(c);
-    err_t e = survey_run_for(&s, "regions=writes", d);
+    err_t e = survey_run_for(&s, false, d);
 
     if (!e && s.count > 0 && !survey_is_in_sync(&s, false)) {
         e = err_set(d, ERR_DENIED,
@@ -393,7 +400,7 @@ err_t
 cmd_regions_check_takeover(struct subcommand_call *c, struct err_detail *d)
 {
     struct survey s = survey_of(c);
-    err_t e = survey_run_for(&s, "regions=", d);
+    err_t e = survey_run_for(&s, true, d);
 
     if (!e && s.count > 0) {
         e = err_set(d, ERR_DENIED,

@@ -106,7 +106,7 @@ pools_check_run(struct pools_check *c, const struct settings *s)
     struct pools_file f = { .text = c->text,
                             .write_levels = s->cluster.write_levels,
                             .write_level = (enum write_level)s->cluster.write_level,
-                            .is_standalone = !settings_has_cluster(s),
+                            .is_standalone = c->has_settings && !settings_has_cluster(s),
                             .has_user = user_exists,
                             .on_error = error_add,
                             .arg = c };
@@ -120,8 +120,12 @@ pools_check_run(struct pools_check *c, const struct settings *s)
         sizes_check(c, p, s);
     }
     for (unsigned id = 0; p != NULL && f.errors == 0 && id < p->id_count; id++) {
-        if (pools_warning_of(p, id, &outer)) {
+        if (pools_warning_of_tenants(p, id, &outer)) {
             finding_list_add(&l, FINDING_pool_without_tenants, 0, "%s\t%s", p->pool[id].name,
+                             p->pool[outer].name);
+        }
+        if (pools_warning_of_regions(p, id, &outer)) {
+            finding_list_add(&l, FINDING_pool_without_regions, 0, "%s\t%s", p->pool[id].name,
                              p->pool[outer].name);
         }
     }

@@ -13,6 +13,7 @@ struct pools_check {
     struct slice users;       /* content of auth_file; empty: any user may exist */
     struct text_table *wrong; /* gets a line, an error and the path for each error */
     struct text_table *warnings;
+    bool has_settings; /* false: the file is checked alone, beside the defaults */
 };
 
 /* True if the text looks like pools, and not like settings. */

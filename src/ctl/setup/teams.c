@@ -149,7 +149,7 @@ pool_send(struct file_set *s, const struct pool *pool, const char *what)
 {
     const char *text = file_set_create(s, "node/pools", ""), *at = text;
 
-    if (s->error || pool->regions != POOL_REGIONS_NONE) {
+    if (s->error || pool->names_regions) {
         return;
     }
     for (unsigned line = 1; line < pool->line; line++) {

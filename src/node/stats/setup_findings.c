@@ -105,8 +105,12 @@ rights_check(struct finding_list *l, const struct worker *w)
                         tenant_is_bypassed(n));
     logins_check(l, n);
     for (unsigned id = 0; asked != NULL && id < asked->id_count; id++) {
-        if (pools_warning_of(asked, id, &outer)) {
+        if (pools_warning_of_tenants(asked, id, &outer)) {
             finding_list_add(l, FINDING_pool_without_tenants, 0, "%s\t%s", asked->pool[id].name,
+                             asked->pool[outer].name);
+        }
+        if (pools_warning_of_regions(asked, id, &outer)) {
+            finding_list_add(l, FINDING_pool_without_regions, 0, "%s\t%s", asked->pool[id].name,
                              asked->pool[outer].name);
         }
     }

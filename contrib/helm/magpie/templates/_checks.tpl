@@ -72,7 +72,7 @@
 {{/* Ends the rendering if the cluster cannot be a region. */}}
 {{- define "magpie.validateRegions" -}}
 {{- $travels := false }}
-{{- range .Values.pools }}{{ $travels = or $travels (.).regions }}{{ end }}
+{{- range .Values.pools }}{{ $travels = or $travels (has (.).regions (list "writes" "deletes")) }}{{ end }}
 {{- $others := include "magpie.regions" . }}
 {{- if not .Values.region }}
 {{- fail "regions needs region, the name of this cluster" }}

@@ -14,6 +14,7 @@ data:
     # name  options
     {{- range $name, $pool := .Values.pools }}
     {{- if $pool }}
+    {{- $travels := has $pool.regions (list "writes" "deletes") }}
     {{- /* A pod would not start with these errors. */}}
     {{- if and (eq $name "default") (or $pool.prefixes $pool.level) }}
     {{- fail "pools.default has all other keys, and takes no prefixes or level" }}
@@ -23,9 +24,9 @@ data:
     {{- fail (printf "pools.%s cannot have near at the level quorum" $name) }}
     {{- else if and $pool.refill (eq ($pool.level | default $level) "quorum") }}
     {{- fail (printf "pools.%s cannot have refill at the level quorum" $name) }}
-    {{- else if and $pool.regions (eq ($pool.level | default $level) "quorum") }}
+    {{- else if and $travels (eq ($pool.level | default $level) "quorum") }}
     {{- fail (printf "pools.%s cannot have regions at the level quorum: two regions could grant the same lock" $name) }}
-    {{- else if and $pool.regions (not $.Values.region) }}
+    {{- else if and $travels (not $.Values.region) }}
     {{- fail (printf "pools.%s.regions needs region, the name of this cluster" $name) }}
     {{- else if and $pool.lag (ne (toString $pool.regions) "deletes") }}
     {{- fail (printf "pools.%s.lag goes with regions=deletes" $name) }}
