@@ -127,7 +127,8 @@ peer_add(struct file_set *s, const char *own, const char *path, const char *pool
     } else if (is_listed && old && !strstr(old, ca) && !strstr(ca, old)) {
         problem = "regions lists a region of this name with another CA; remove that entry first";
     } else if (strcmp(value_of(s, text, "pools"), pools) != 0) {
-        problem = "other pools travel there; give both the same --sessions, --deletes and --locks";
+        problem = "other pools travel there; give both the same --sessions, --deletes and --locks; "
+                  "after an edit of its pools, run init there again";
     } else if (expected && strcmp(expected, password) != 0) {
         problem = "it has another password; in the new region's folder, delete the login region "
                   "from node/users, and use --peer there first";
