@@ -86,7 +86,8 @@ def witness_starts_first_and_holds_nothing():
         c.synced()
         tap.note(f"resident: {witness.status('VmHWM')} kB")
         counters = 2.6e6 if "GCOV_PREFIX" in os.environ else 0
-        tap.ok(SANITIZED or witness.status("VmHWM") * 1024 - counters < 16e6, "it needs under 16 MB")
+        tap.ok(SANITIZED or witness.status("VmHWM") * 1024 - counters < 16e6,
+               "it needs under 16 MB")
 
 
 def witness_joins_restarts_and_leaves():

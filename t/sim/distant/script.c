@@ -463,7 +463,7 @@ primaries_evict(struct region *r, const char *pools)
     }
 }
 
-/* Only replicas hold the values whose deletes a full queue loses. A primary dies after the
+/* A full queue loses the deletes of values that only replicas hold. A primary dies after the
  * comparison, so that its replicas serve what they have kept. */
 static void
 copies_round(struct region *holder)
