@@ -89,6 +89,7 @@ known_seeds_run(void)
         { 200010, "the start of an agent made the versions jump ahead" },
         { 1000350, "a region that was added again brought a flushed value back" },
         { 1003616, "a node that stopped gave a region up after the reset of a connection" },
+        { 3000174, "a replica forgot the touch of a copy that its primary had evicted" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -29,6 +29,7 @@ begin(void)
 {
     struct store_config config = engine_config(8 << 20);
 
+    config.tombstone_life = 1000;
     engine_init(&a, &config);
     engine_init(&b, &config);
     cr_assert_neq(engine_set(&a, "k", "value"), 0);
@@ -129,6 +130,16 @@ Test(touch, touch_without_a_value_changes_only_its_own_version)
     r.touches--;
     cr_expect(!store_merge_touch(a.ctx, &r));
     cr_expect(fields_at(&a).expires == r.expires - 1 && engine_holds(&a, "k", "value"));
+}
+
+Test(touch, copy_that_is_dropped_still_outdates_earlier_expiry_times)
+{
+    pass(10);
+    touch(&a, 2);
+    store_drop_outdated(a.ctx, SLICE("k"), store_hash(SLICE("k")), fields_at(&a).version);
+    struct store_record untouched = { .key = SLICE("k"), .version = fields_at(&b).version };
+
+    cr_expect_eq(store_judge_absent(a.store, &untouched, 0), STORE_PURGED);
 }
 
 Test(touch, rank_tells_the_time_of_the_touch)
