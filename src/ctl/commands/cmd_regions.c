@@ -364,7 +364,8 @@ pools_have(const struct buf *pools, const char *option)
     return pools->len > 0 && memmem(pools->ptr, pools->len, option, strlen(option)) != NULL;
 }
 
-/* Leaves the survey empty unless the caller sees a pool whose writes travel, or_deletes too. */
+/* Leaves the survey empty unless the caller sees a pool with regions=writes. or_deletes: one with
+ * regions=deletes counts too. */
 static err_t
 survey_run_for(struct survey *s, bool or_deletes, struct err_detail *d)
 {
