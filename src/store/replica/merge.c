@@ -293,8 +293,12 @@ store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash, uint64
     store_lock_fields(c, key, hash, &t);
     if (t.raw != NULL &&
         item_load_version(t.raw) <= version - meta_is_unverified(item_meta(t.raw))) {
-        if (item_ext(t.raw, item_meta(t.raw)).touches != 0) {
-            tombstone_gc_note_item(c, t.raw); /* its version alone outdates no earlier touch */
+        struct store_record held = { .key = key,
+                                     .version = item_load_version(t.raw),
+                                     .touches = item_ext(t.raw, item_meta(t.raw)).touches };
+
+        if (held.touches != 0) { /* its version alone outdates no earlier touch */
+            tombstone_gc_note_record(c, hash, &held);
         }
         store_forget(&t);
     } else if (t.raw == NULL &&
