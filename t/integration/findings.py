@@ -622,7 +622,8 @@ def region_that_sends_nothing():
     """One of its nodes lacks the setting, which only that region can see."""
     with Regions("eu", "us", **NAMED) as r:
         r.fronts = {"eu": [r["eu"].node(0)]}
-        r["eu"].add(regions=None)
+        r["eu"].add(regions=None, weight=1)  # as the primary of the status, it would refuse that
+        r["eu"].agree()
         r["us"].kill(0)
         r["us"].start(0)
         shows(r["us"].node(0), "region_unknown", seconds=180)
