@@ -2,9 +2,9 @@
 #include "ctl/commands/pools_check.h"
 #include "base/lines.h"
 #include "findings/finding_text.h"
+#include "findings/pools_rules.h"
 #include "settings/login_names.h"
 #include "settings/pools_file.h"
-#include "settings/pools_warning.h"
 #include "types/region.h"
 
 bool
@@ -114,22 +114,12 @@ pools_check_run(struct pools_check *c, const struct settings *s)
     unsigned tenants = p != NULL ? p->tenant_count : 0;
     struct finding_list l = { .row = NULL };
     char text[FINDING_TEXT_MAX];
-    unsigned outer;
 
     if (p != NULL) {
         sizes_check(c, p, s);
     }
-    for (unsigned id = 0; p != NULL && f.errors == 0 && id < p->id_count; id++) {
-        if (pools_warning_of_tenants(p, id, &outer)) {
-            finding_list_add(&l, FINDING_pool_without_tenants, 0, "%s\t%s", p->pool[id].name,
-                             p->pool[outer].name);
-        }
-        if (pools_warning_of_regions(p, id, &outer)) {
-            finding_list_add(&l, FINDING_pool_without_regions, 0, "%s\t%s", p->pool[id].name,
-                             p->pool[outer].name);
-        }
-    }
     if (p != NULL && f.errors == 0) {
+        pools_rules_check(&l, p);
         logins_check(c, p, s, &l);
     }
     for (size_t i = 0; i < l.count; i++) {

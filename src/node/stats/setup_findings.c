@@ -1,12 +1,12 @@
 #include "node/stats/setup_findings.h"
 #include "cluster/view.h"
 #include "encoding/stat_rows.h"
+#include "findings/pools_rules.h"
 #include "node/auth/auth.h"
 #include "node/core/gateway_table.h"
 #include "node/core/tenant.h"
 #include "node/flash/flash.h"
 #include "settings/login_names.h"
-#include "settings/pools_warning.h"
 #include "settings/write_level.h"
 #include "store/store_pools.h"
 #include "types/member_level.h"
@@ -92,9 +92,7 @@ rights_check(struct finding_list *l, const struct worker *w)
     const struct node *n = w->node;
     const struct view *v = w->view;
     const struct pools *pools = settings_pools(n->settings);
-    const struct pools *asked = n->pools.asked;
     bool has_older = gateway_table_sum(n->gateways, w->now).older > 0;
-    unsigned outer;
 
     for (uint16_t i = 0; v != NULL && !v->is_gateway && i < v->count; i++) {
         has_older |= v->node[i].state < MEMBER_DEAD && !member_can(&v->node[i].info, CAN_POOLS);
@@ -104,16 +102,7 @@ rights_check(struct finding_list *l, const struct worker *w)
     finding_list_add_if(l, l->is_gateway ? FINDING_gateway_unrestricted : FINDING_node_unrestricted,
                         tenant_is_bypassed(n));
     logins_check(l, n);
-    for (unsigned id = 0; asked != NULL && id < asked->id_count; id++) {
-        if (pools_warning_of_tenants(asked, id, &outer)) {
-            finding_list_add(l, FINDING_pool_without_tenants, 0, "%s\t%s", asked->pool[id].name,
-                             asked->pool[outer].name);
-        }
-        if (pools_warning_of_regions(asked, id, &outer)) {
-            finding_list_add(l, FINDING_pool_without_regions, 0, "%s\t%s", asked->pool[id].name,
-                             asked->pool[outer].name);
-        }
-    }
+    pools_rules_check(l, n->pools.asked);
 }
 
 /* As gateway_table_next().  *ret_guards is 0 for an older release. */

@@ -1,4 +1,4 @@
-#include "settings/pools_warning.h"
+#include "findings/pools_rules.h"
 
 static bool
 pool_has_tenant(const struct pools *p, unsigned id)
@@ -36,18 +36,22 @@ outer_find(const struct pools *p, unsigned id, bool (*test)(const struct pools *
     return false;
 }
 
-bool
-pools_warning_of_tenants(const struct pools *p, unsigned id, unsigned *ret_outer)
+void
+pools_rules_check(struct finding_list *l, const struct pools *p)
 {
-    return !pool_has_tenant(p, id) && outer_find(p, id, pool_has_tenant, ret_outer);
-}
+    for (unsigned id = 0; p != NULL && id < p->id_count; id++) {
+        const struct pool *pool = &p->pool[id];
+        enum write_level level = pool->has_level ? pool->level : p->write_level;
+        unsigned outer;
 
-bool
-pools_warning_of_regions(const struct pools *p, unsigned id, unsigned *ret_outer)
-{
-    const struct pool *pool = &p->pool[id];
-    enum write_level level = pool->has_level ? pool->level : p->write_level;
-
-    return !pool->names_regions && level != WRITE_LEVEL_QUORUM &&
-           outer_find(p, id, pool_travels, ret_outer);
+        if (!pool_has_tenant(p, id) && outer_find(p, id, pool_has_tenant, &outer)) {
+            finding_list_add(l, FINDING_pool_without_tenants, 0, "%s\t%s", pool->name,
+                             p->pool[outer].name);
+        }
+        if (!pool->names_regions && level != WRITE_LEVEL_QUORUM &&
+            outer_find(p, id, pool_travels, &outer)) {
+            finding_list_add(l, FINDING_pool_without_regions, 0, "%s\t%s", pool->name,
+                             p->pool[outer].name);
+        }
+    }
 }
