@@ -106,6 +106,32 @@ def only_a_refusal_leads_to_the_client_port():
         tap.is_(cluster.ctl("sync-status"), (3, ""), "if that fails too, there is no verdict")
 
 
-tap.run([only_a_refusal_leads_to_the_client_port,
+class Unready(Mocks):
+    """The second member is not ready, and has these values."""
+
+    phase = place = ""
+
+    def reply(self, index, line):
+        text = super().reply(index, line)
+        if index == 0:
+            return text
+        text = text.replace("in_sync all", "in_sync no")
+        text = text.replace("ready yes", "ready no\r\nSTAT phase " + self.phase)
+        return text.replace("1:acts yes", "1:acts no\r\nSTAT 1:phase %s\r\nSTAT 1:place %s"
+                            % (self.phase, self.place))
+
+
+def node_that_is_not_ready_has_the_state_of_the_other_commands():
+    with Unready(2, 1) as cluster:
+        for phase, place, state in (("joining", "-", "joining"), ("syncing", "up", "catching up"),
+                                    ("draining", "up", "stopping"),
+                                    ("draining", "leaving", "leaving")):
+            cluster.phase, cluster.place = phase, place
+            tap.is_(cluster.ctl("sync-status"), (1, f"n1 is not ready ({state})\nnot in sync\n"),
+                    state)
+
+
+tap.run([node_that_is_not_ready_has_the_state_of_the_other_commands,
+         only_a_refusal_leads_to_the_client_port,
          members_that_wait_for_each_other_all_answer,
          more_members_than_threads_are_listed_in_order])

@@ -15,6 +15,7 @@
 #include "ctl/cli/settings_text.h"
 #include "ctl/cli/slow_text.h"
 #include "ctl/cli/stat_query.h"
+#include "ctl/cli/state_text.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
 #include "encoding/duration.h"
@@ -108,6 +109,15 @@ answer_confirms(const struct round *r, struct slice a)
     return is_yes && !rings_differ(a, r->poll.cluster) && !settings_differ(a, r->poll.cluster);
 }
 
+/* Returns the state of the node that answers. It is not yet a member while it loads its files. */
+static const char *
+answer_state(struct slice a)
+{
+    struct listed_member self = member_list_find(a, stat_rows_find(a, "self"));
+
+    return stat_rows_says(a, "phase", "joining") ? "joining" : state_text_of(&self);
+}
+
 /* Describes the problem that a node reports about itself; empty if there is none. */
 static void
 answer_explain(struct slice a, struct slice first, char *out, size_t size)
@@ -144,9 +154,7 @@ answer_explain(struct slice a, struct slice first, char *out, size_t size)
                  (unsigned long long)stat_query_number(a, "copied_records"),
                  (unsigned long long)stat_query_number(a, "copied_bytes"));
     } else if (!stat_rows_says(a, "ready", "yes")) {
-        struct slice phase = stat_rows_find(a, "phase");
-
-        snprintf(out, size, "is not ready (%.*s)", (int)phase.len, phase.ptr);
+        snprintf(out, size, "is not ready (%s)", answer_state(a));
     } else if (rings_differ(a, first)) {
         struct slice id = stat_rows_find(first, "self"), name = member_list_name(first, id, id);
 

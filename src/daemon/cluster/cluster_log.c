@@ -143,7 +143,7 @@ place_text(enum ring_state state, bool same)
     case RING_JOINING:
         return "is joining; it receives its share of the data";
     case RING_SYNCING:
-        return same ? "is out of sync; replicas serve its keys until it has caught up"
+        return same ? "is catching up; replicas serve its keys meanwhile"
                     : "is back and catching up; replicas serve its keys meanwhile";
     case RING_SYNCING_DISPUTED:
         return "is declared dead by a minority; replicas serve its keys unless it refutes";
