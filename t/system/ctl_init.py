@@ -113,6 +113,7 @@ def bad_input_writes_nothing():
         ("", "", "N1 --region eu=h:", "HOST:PORT"), ("", "", "N1 --region eu=::1:2", "HOST:PORT"),
         ("", "", "N1 --region eu=notls:h:1", "HOST:PORT"), ("", "", "N1 --region =h:1", "a name"),
         ("", "", EU + " --region us=h:1", "expected one"), ("", "", EU + " --deletes x", "teams"),
+        (EU, "", "--deletes default.sessions", "another regions="),
         (EU, "", "--region us=h:1", "is the region eu"), (EU, "peer", "", "--region again"),
         (EU, "", "--peer cache/peer", "only the other"), (EU, "", "--peer x", "the file peer"),
         (EU, "", "--peer cache/node/ca.pem", "the file peer"),

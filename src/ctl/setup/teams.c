@@ -181,11 +181,15 @@ void
 teams_send_deletes(struct file_set *s, const char *team)
 {
     struct pools *pools = pools_parse(s, file_set_get(s, "node/pools"));
+    const struct pool *pool = pools ? pools_find(pools, slice_of(team, strlen(team))) : NULL;
 
-    if (pools && pool_is_listed(pools, team)) {
-        pool_send(s, pools_find(pools, slice_of(team, strlen(team))), "deletes");
-    } else {
+    if (!pool || pool->line == 0) {
         file_set_fail(s, "--deletes %.64s: expected one of the teams", team);
+    } else if (pool->names_regions && pool->regions != POOL_REGIONS_DELETES) {
+        file_set_fail(s, "--deletes %.64s: node/pools gives it another regions=; change it there",
+                      team);
+    } else {
+        pool_send(s, pool, "deletes");
     }
     pools_free(pools);
 }

@@ -19,7 +19,7 @@ bool teams_add_prefix(struct file_set *s, const char *word, enum teams_use use);
 /* Gives regions=writes to the pools of sessions, except those that the text earlier lists. That
  * is an earlier node/pools, or NULL. */
 void teams_send_sessions(struct file_set *s, const char *earlier);
-/* Gives regions=deletes to a team's own pool. */
+/* Gives regions=deletes to a team's own pool. Fails if that pool has another value. */
 void teams_send_deletes(struct file_set *s, const char *team);
 /* Returns the digest of the pools that travel, which regions compare; 0 if there are none. */
 uint64_t teams_digest_regions(struct file_set *s);
