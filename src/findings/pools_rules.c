@@ -17,6 +17,12 @@ pool_travels(const struct pools *p, unsigned id)
     return p->pool[id].regions != POOL_REGIONS_NONE;
 }
 
+static bool
+pool_lags_long(const struct pools *p, unsigned id)
+{
+    return p->pool[id].lag > POOLS_LAG;
+}
+
 /* Finds a pool that passes the test, and from which the pool with this id takes keys. */
 static bool
 outer_find(const struct pools *p, unsigned id, bool (*test)(const struct pools *, unsigned),
@@ -51,6 +57,10 @@ pools_rules_check(struct finding_list *l, const struct pools *p)
         if (!pool->names_regions && level != WRITE_LEVEL_QUORUM &&
             outer_find(p, id, pool_travels, &outer)) {
             finding_list_add(l, FINDING_pool_without_regions, 0, "%s\t%s", pool->name,
+                             p->pool[outer].name);
+        }
+        if (pool->lag > 0 && !pool->names_lag && outer_find(p, id, pool_lags_long, &outer)) {
+            finding_list_add(l, FINDING_pool_without_lag, 0, "%s\t%s", pool->name,
                              p->pool[outer].name);
         }
     }

@@ -7,6 +7,6 @@
 #include "findings/finding_list.h"
 #include "types/pools.h"
 
-/* Adds each pool that names no login inside one that does, and each that could travel and lacks the
- * option regions inside one that travels. p may be NULL. */
+/* Adds each pool that lacks the logins, the option regions or the longer lag of a pool from which
+ * it takes keys. p may be NULL. */
 void pools_rules_check(struct finding_list *l, const struct pools *p);

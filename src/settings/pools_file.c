@@ -389,6 +389,7 @@ pool_end(struct parser *p, struct pool *pool)
     } else if (pool->lag > 0 && pool->regions != POOL_REGIONS_DELETES) {
         error_add(p, "lag goes with regions=deletes");
     }
+    pool->names_lag = pool->lag > 0;
     pool->lag = pool->regions != POOL_REGIONS_DELETES ? 0 : pool->lag > 0 ? pool->lag : POOLS_LAG;
     if ((pool->max.share > 0 && pool->reserve.share > pool->max.share) ||
         (pool->max.bytes > 0 && pool->reserve.bytes > pool->max.bytes)) {

@@ -2,6 +2,7 @@
 """A node warns when its settings begin not to fit its files or its cluster, and not before."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -71,8 +72,8 @@ def pool_without_users_inside_a_tenants():
         tap.ok(code == 0 and text in said, "config check", said)
 
 
-def pool_that_does_not_say_whether_it_travels():
-    outer = "blog prefix=b: regions=deletes\n"
+def pool_that_does_not_say_how_it_travels():
+    outer = "blog prefix=b: regions=deletes lag=30s\n"
     with tenants.files(outer) as f:
         for line, warns, why in (
             ("in prefix=b:a: refill=300ms", True, "its deletes would stay at home"),
@@ -80,6 +81,9 @@ def pool_that_does_not_say_whether_it_travels():
             ("in prefix=b:a: regions=none", False, "that is intended"),
             ("in prefix=b:a: regions=writes", False, "it travels"),
             ("in prefix=b:a: level=quorum", False, "locks cannot travel"),
+            ("in prefix=b:a: regions=deletes", True, "its second delete would come too early"),
+            ("in prefix=b:a: regions=deletes lag=10s", False, "that lag is intended"),
+            ("in prefix=o regions=deletes", False, "these keys had no longer lag"),
             ("in prefix=o", False, "these keys did not travel before"),
         ):
             with open(f.pools, "w") as out:
@@ -87,8 +91,8 @@ def pool_that_does_not_say_whether_it_travels():
             done = subprocess.run([CTL, "config", "check", f.pools], capture_output=True, text=True,
                                   check=False)
             said = done.stdout + done.stderr
-            tap.ok((done.returncode, "pool in takes keys out of pool blog" in said) == (0, warns),
-                   why, said)
+            names_both = re.search("pool in .* pool blog", said) is not None
+            tap.ok((done.returncode, names_both) == (0, warns), why, said)
 
 
 if __name__ == "__main__":
@@ -96,4 +100,4 @@ if __name__ == "__main__":
     if REFERENCE:
         tap.skip_all(OURS)
     tap.run([live_changes_that_outgrow_a_file, disk_that_is_too_small, nodes_beside_a_witness,
-             pool_without_users_inside_a_tenants, pool_that_does_not_say_whether_it_travels])
+             pool_without_users_inside_a_tenants, pool_that_does_not_say_how_it_travels])
