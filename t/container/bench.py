@@ -51,7 +51,7 @@ class Cache(Installation):
         super().__init__(images.MAGPIE, memoryLimit="%dMi" % MEMORY_MIB, **values)
         self.values.update(nodeSelector={self.namespace: "yes"},
                            resources={"limits": {"memory": "400Mi"}})
-        self.servers = []
+        self.servers, self.removed = [], []
 
     def allow(self, answer, *machines):
         self.kubectl("label", "--overwrite", "nodes", *machines, self.namespace + "=" + answer)
@@ -62,6 +62,18 @@ class Cache(Installation):
     def install(self, **changes):
         super().install(**changes)
         self.servers = [self.address(self.app)]
+
+    def scale(self, count):
+        if "persistence" in self.values:
+            self.removed = ["%s-%d" % (self.app, number) for number in range(count, self.count)]
+        super().scale(count)
+
+    def is_in_sync(self):
+        """A full cache with volumes keeps the places of removed pods, so this forgets them first."""
+        while self.removed:
+            self.kubectl("exec", self.workload, "--", "magpiectl", "forget", self.removed[-1])
+            self.removed.pop()
+        return super().is_in_sync()
 
     def evict(self, pod):
         path = "/api/v1/namespaces/%s/pods/%s/eviction" % (self.namespace, name_of(pod))
