@@ -69,7 +69,7 @@ class Cache(Installation):
         super().scale(count)
 
     def is_in_sync(self):
-        """A full cache with volumes keeps the places of removed pods, so this forgets them first."""
+        """A full cache with volumes keeps the places of removed pods: forgets them first."""
         while self.removed:
             self.kubectl("exec", self.workload, "--", "magpiectl", "forget", self.removed[-1])
             self.removed.pop()

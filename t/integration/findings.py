@@ -602,7 +602,8 @@ def regions_half_set_up():
         shows(c.node(0), "pool_without_regions")
         pools.write_text(POOLS + "pages prefix=page: refill=300ms regions=none\n")
         shows(c.node(0), gone="pool_without_regions")
-        pools.write_text(POOLS + "a prefix=a: regions=deletes lag=1m\nb prefix=a:b regions=deletes\n")
+        outer = "a prefix=a: regions=deletes lag=1m\n"
+        pools.write_text(POOLS + outer + "b prefix=a:b regions=deletes\n")
         shows(c.node(0), "pool_without_lag")
 
 
