@@ -64,7 +64,9 @@ room_review(struct memfile_room *r)
     uint64_t wanted = stop_bytes(s) + system_bytes(fd, room), kept = r->node->facts.file_reserve;
     uint64_t needed = limit + (wanted > kept ? wanted : kept);
     bool is_short = room < needed;
+    struct stat st;
 
+    metric_set(&r->node->shared, M_FILE_REMOVED, fstat(fd, &st) == 0 && st.st_nlink == 0);
     metric_set(&r->node->shared, M_MEMORY_FILE_SHORT, is_short ? (int64_t)(needed - room) : 0);
     if (is_short && !r->has_warned) {
         log_line(LOG_LEVEL_WARNING,

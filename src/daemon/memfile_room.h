@@ -18,5 +18,6 @@ struct memfile_room {
 size_t memfile_room_reserve(int fd, const struct settings *s);
 
 /* Reports missing room in the log and in a metric, now and for as long as the loop runs.  All room
- * is missing if the node runs without its file.  Stores the pointer n. */
+ * is missing if the node runs without its file.  Another metric shows a removed file.  Stores the
+ * pointer n. */
 void memfile_room_watch(struct memfile_room *r, struct node *n, struct loop *loop);

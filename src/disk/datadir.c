@@ -264,6 +264,7 @@ datadir_set_behind(struct datadir *dir, bool behind, struct err_detail *d)
 
     if (error == ENOENT) { /* already renamed, but possibly not synced */
         error = v->ops->open(v, to, VFS_READ, &f);
+        error = error == ENOENT ? v->ops->open(v, to, VFS_CREATE, &f) : error; /* it was removed */
         v->ops->close(f);
     }
     error = error != 0 ? error : v->ops->sync_names(v);

@@ -73,6 +73,18 @@ file_list_free(struct file_list *f)
 }
 
 uint64_t
+file_list_missing(const struct file_list *files, uint64_t last)
+{
+    uint64_t first = files->count > files->segments ? files->list[files->count - 1].head.number : 1;
+    uint64_t missing = last >= first ? last - first + 1 : 0;
+
+    for (size_t i = 0; i < files->segments; i++) {
+        missing -= files->list[i].head.number >= first && files->list[i].head.number <= last;
+    }
+    return missing;
+}
+
+uint64_t
 file_list_find_node(const struct file_list *files, struct vfs *v)
 {
     uint64_t node = 0;

@@ -98,6 +98,7 @@ storage_check(struct finding_list *l, const struct slice *list)
         { FINDING_files_aside, SERVER_LIST_PERSIST, "aside_bytes", NULL },
         { FINDING_disk_failed, SERVER_LIST_METRICS, "disk_failed", NULL },
         { FINDING_memory_file, SERVER_LIST_METRICS, "memory_file_missing_bytes", NULL },
+        { FINDING_file_removed, SERVER_LIST_METRICS, "file_removed", NULL },
         { FINDING_file_not_loaded, SERVER_LIST_METRICS, "files_not_loaded", NULL },
         { FINDING_flash_failing, SERVER_LIST_FLASH, "state", "failing" },
         { FINDING_flash_slow, SERVER_LIST_FLASH, "state", "slow" },

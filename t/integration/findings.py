@@ -110,6 +110,17 @@ def settings_that_do_not_fit():
         shows(node, gone="memory_exceeds memory_file")
 
 
+def removed_files():
+    for option in "--flash-path=%s:32m", "--memory-file=%s":
+        file = path()
+        with Node(0, HTTP, "-m", 16, option % file) as node:
+            shows(node, gone="file_removed")
+            file.unlink()
+            shows(node, "file_removed")
+        with Node(0, HTTP, "-m", 16, option % file) as node:
+            shows(node, gone="file_removed")
+
+
 def run_without_a_marker():
     port, folder = free_ports(1)[0], path()
     env = {"TMPDIR": str(folder), "RUNTIME_DIRECTORY": None}
@@ -648,7 +659,7 @@ if __name__ == "__main__":
                      sole_seed, run_without_a_marker, authorities, suspicion, narrowed_tenant,
                      rotation, early_start, small_witness, reserves_that_cannot_grow, overload,
                      stampede, other_regions, regions_half_set_up, long_comparison, flushed_region,
-                     region_that_sends_nothing],
+                     region_that_sends_nothing, removed_files],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")

@@ -3,6 +3,7 @@
 
 import os
 import resource
+import shutil
 import socket
 import subprocess
 import sys
@@ -308,6 +309,35 @@ def failed_disk_refuses_writes_until_it_works():
             tap.is_(c.get(b"first"), b"3", "and survive a crash")
 
 
+def removed_files_are_written_again():
+    for kind in "log.", "snapshot.", "":
+        with Folder() as folder:
+            with start(folder) as s, s.conn() as c:
+                c.set(b"kept", b"1" * 1000)
+                c.set(b"changed", b"old")
+            s = start(folder, fsync="always")
+            with s.conn() as c:
+                c.set(b"changed", b"new")
+                for path in folder.files(kind):
+                    os.remove(path)
+                tap.ok(wait_until(lambda s=s: "files were removed" in s.stderr()
+                                  and figure(s, "snapshots") > 0 and state(s) == "ok"),
+                       "a snapshot follows rm %s*" % kind, s.stderr())
+                c.set(b"later", b"1")
+            crash(s)
+            with start(folder) as s, s.conn() as c:
+                tap.is_([c.get(key) for key in (b"kept", b"changed", b"later")],
+                        [b"1" * 1000, b"new", b"1"], "and a crash loses nothing")
+
+
+def removed_directory_is_a_failed_disk():
+    with Folder() as folder:
+        s = start(folder)
+        shutil.rmtree(folder.path)
+        tap.ok(wait_until(lambda: state(s) == "failed"), "the state is failed", state(s))
+        crash(s)
+
+
 def empty_directory_takes_the_first_write():
     """The write waits in the listening socket before the node starts."""
     with Folder() as folder, socket.create_server(("127.0.0.1", 0)) as listener, \
@@ -327,4 +357,5 @@ if __name__ == "__main__":
     program_exists()
     tap.run([clean_stop, crashes, flush_all, evicted, less_memory, stopped_twice, damaged, strict,
              lone_nodes, small_files_are_unusable, refused, empty_directory_takes_the_first_write,
-             failed_disk_refuses_writes_until_it_works])
+             failed_disk_refuses_writes_until_it_works, removed_files_are_written_again,
+             removed_directory_is_a_failed_disk])

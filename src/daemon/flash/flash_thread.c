@@ -252,6 +252,7 @@ static void *
 thread_main(void *arg)
 {
     struct flash_thread *t = arg;
+    usec_t checked = 0;
 
     thread_begin("mp-flash");
     if (atomic_load(&t->phase) == PHASE_LOADS) {
@@ -265,6 +266,11 @@ thread_main(void *arg)
             sleep = flash_writer_step(t->writer, &waiting);
             events_publish(t, t->writer->ctx);
             t->config.wake(t->config.arg, waiting | watches_take_ready(t->config.node->watches));
+        }
+        if (clock_now() - checked >= USEC_PER_SEC) {
+            checked = clock_now();
+            metric_set(&t->config.node->flash_metrics, M_FILE_REMOVED,
+                       flash_file_is_removed(&t->file));
         }
         thread_worker_sleep(&t->thread, sleep);
     }

@@ -54,6 +54,14 @@ ring_file_append(struct ring_file *f, struct slice more)
 }
 
 void
+ring_file_renew(struct ring_file *f)
+{
+    pthread_mutex_lock(&f->lock);
+    f->changed = f->bytes.len > 0;
+    pthread_mutex_unlock(&f->lock);
+}
+
+void
 ring_file_step(struct ring_file *f)
 {
     struct err_detail d = { "" };
@@ -68,9 +76,7 @@ ring_file_step(struct ring_file *f)
     }
     buf_free(&unsaved);
     if (e) {
-        pthread_mutex_lock(&f->lock);
-        f->changed = f->bytes.len > 0; /* retry later */
-        pthread_mutex_unlock(&f->lock);
+        ring_file_renew(f);
     }
     if (e && !f->failed) {
         log_line(LOG_LEVEL_WARNING, "disk: %s", d.text);

@@ -1,10 +1,11 @@
 /*
- * wal_errors.c - handles a full or failing disk under the write-ahead log.
+ * wal_errors.c - handles a full or failing disk under the write-ahead log, and removed files.
  *
  * Tested in t/unit/daemon/persist/wal_writer.c.
  */
 #include "base/log.h"
 #include "daemon/persist/wal_writer_impl.h"
+#include "disk/file_list.h"
 #include "node/wal/wal_buffer.h"
 #include "settings/settings.h"
 #include "types/metrics.h"
@@ -120,4 +121,42 @@ wal_errors_end(struct wal_writer *s)
         s->failing = s->skipped = false;
         wal_buffer_set_read_only(s->config.wal, false);
     }
+}
+
+/* Returns the last result if the directory cannot be listed. */
+static uint64_t
+segments_missing(const struct wal_writer *s)
+{
+    struct file_list files;
+
+    if (file_list_read(s->config.dir->vfs, &files, NULL)) {
+        return s->missing;
+    }
+    uint64_t missing = file_list_missing(&files, wal_writer_segment(s));
+
+    file_list_free(&files);
+    return missing;
+}
+
+bool
+wal_writer_check_files(struct wal_writer *s)
+{
+    if (s->failing || s->mark != MARK_CURRENT) { /* the node may remove files itself */
+        return true;
+    }
+    uint64_t before = s->missing;
+
+    s->missing = segments_missing(s);
+    /* One listing can miss a snapshot that is being renamed, so a second one confirms it. */
+    if (s->missing > before) {
+        s->missing = segments_missing(s);
+    }
+    if (s->missing <= before) {
+        return true;
+    }
+    log_line(LOG_LEVEL_ERROR, "disk: files were removed from %s; a new snapshot replaces them",
+             s->config.dir->vfs->path);
+    s->missing = 0; /* after that snapshot */
+    wal_errors_mark_gap(s);
+    return false;
 }

@@ -11,7 +11,8 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#define HOLD_STEP (10 * USEC_PER_MSEC) /* polling interval under backpressure */
+#define HOLD_STEP   (10 * USEC_PER_MSEC) /* polling interval under backpressure */
+#define CHECK_EVERY USEC_PER_SEC         /* for removed files */
 
 /* Request from another thread. */
 enum thread_req { THREAD_REQ_NONE, THREAD_REQ_ROTATE, THREAD_REQ_SYNC };
@@ -105,6 +106,7 @@ static void *
 writer_main(void *arg)
 {
     struct wal_thread *w = arg;
+    usec_t checked = clock_now() - CHECK_EVERY;
 
     thread_begin("mp-wal");
     pthread_mutex_lock(&w->thread.lock);
@@ -118,6 +120,12 @@ writer_main(void *arg)
                                 thread_req == THREAD_REQ_SYNC);
         if (!worked && wal_writer_wants_stop(w->wal_writer)) {
             w->config.stop(w->config.arg);
+        }
+        if (clock_now() - checked >= CHECK_EVERY) {
+            checked = clock_now();
+            if (!wal_writer_check_files(w->wal_writer)) {
+                ring_file_renew(w->config.ring);
+            }
         }
         ring_file_step(w->config.ring);
         pthread_mutex_lock(&w->thread.lock);

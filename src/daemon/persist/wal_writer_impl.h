@@ -49,6 +49,7 @@ struct wal_writer {
     _Atomic bool             wants_stop;
     _Atomic uint64_t         bytes;
     _Atomic uint64_t         lacks;
+    uint64_t                 missing; /* segments, at the last wal_writer_check_files() */
     uint64_t                 covered; /* gaps closed by a snapshot */
     _Atomic enum mark        mark;    /* see marking */
     pthread_mutex_t          marking; /* protects covered and mark */
