@@ -75,7 +75,8 @@ pools_print_options(const struct pools *p, unsigned id, struct buf *out)
            size_print("reserve", pool->reserve, out) && size_print("max", pool->max, out) &&
            time_print("near", pool->near, out) && time_print("refill", pool->refill, out) &&
            (!pool->names_regions || buf_printf(out, " regions=%s", regions[pool->regions])) &&
-           time_print("lag", pool->lag, out) && tenants_print(p, id, POOL_RIGHT_WRITE, out) &&
+           (!pool->names_lag || time_print("lag", pool->lag, out)) &&
+           tenants_print(p, id, POOL_RIGHT_WRITE, out) &&
            tenants_print(p, id, POOL_RIGHT_READ, out);
 }
 
