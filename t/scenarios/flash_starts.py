@@ -31,7 +31,10 @@ def data_dir_and_flash_together_keep_everything():
         s = start(files, *options)
         fill(s, values)
         change(s, values)
-        tap.ok(wait_until(lambda: stat(s, "snapshots", b"persist") > 1), "it takes snapshots")
+        # One snapshot may cover all of that, so further writes make a second one due.
+        again = dict(list(values.items())[900:1000])
+        tap.ok(wait_until(lambda: stat(s, "snapshots", b"persist") > 1 or fill(s, again)),
+               "it takes snapshots")
         with s.conn() as c:
             tap.ok(wait_until(lambda: all(c.get(b"k100") for _ in range(200)) and
                               stat(s, "recache_from_extstore") > 0), "a hot value returns")
