@@ -75,13 +75,17 @@ file_list_free(struct file_list *f)
 uint64_t
 file_list_missing(const struct file_list *files, uint64_t last)
 {
-    uint64_t first = files->count > files->segments ? files->list[files->count - 1].head.number : 1;
-    uint64_t missing = last >= first ? last - first + 1 : 0;
+    uint64_t first = 1, present = 0;
 
-    for (size_t i = 0; i < files->segments; i++) {
-        missing -= files->list[i].head.number >= first && files->list[i].head.number <= last;
+    for (size_t i = files->segments; i < files->count; i++) {
+        first = files->list[i].bytes >= FILE_HEAD ? files->list[i].head.number : first;
     }
-    return missing;
+    for (size_t i = 0; i < files->segments; i++) {
+        const struct file_list_file *f = &files->list[i];
+
+        present += f->head.number >= first && f->head.number <= last && f->bytes >= FILE_HEAD;
+    }
+    return last >= first ? last - first + 1 - present : 0;
 }
 
 uint64_t

@@ -24,8 +24,8 @@ struct file_list {
 /* May return ERR_IO or ERR_NOMEM. After ERR_OK call file_list_free(). */
 MUST_CHECK err_t file_list_read(struct vfs *v, struct file_list *ret, struct err_detail *d);
 void file_list_free(struct file_list *f);
-/* Returns how many of the segments from the newest snapshot up to `last` are missing.  A missing
- * snapshot counts as the segments that it has replaced. */
+/* Returns how many of the segments from the newest snapshot up to `last` are missing or
+ * emptied.  Such a snapshot counts as the segments that it has replaced. */
 uint64_t file_list_missing(const struct file_list *files, uint64_t last);
 /* Returns the node id in the first valid file header; 0: standalone. */
 uint64_t file_list_find_node(const struct file_list *files, struct vfs *v);

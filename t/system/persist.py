@@ -310,7 +310,8 @@ def failed_disk_refuses_writes_until_it_works():
 
 
 def removed_files_are_written_again():
-    for kind in "log.", "snapshot.", "":
+    for kind, remove in (("log.", os.remove), ("snapshot.", os.remove), ("", os.remove),
+                         ("snapshot.", lambda path: os.truncate(path, 0))):
         with Folder() as folder:
             with start(folder) as s, s.conn() as c:
                 c.set(b"kept", b"1" * 1000)
@@ -319,15 +320,26 @@ def removed_files_are_written_again():
             with s.conn() as c:
                 c.set(b"changed", b"new")
                 for path in folder.files(kind):
-                    os.remove(path)
+                    remove(path)
                 tap.ok(wait_until(lambda s=s: "files were removed" in s.stderr()
                                   and figure(s, "snapshots") > 0 and state(s) == "ok"),
-                       "a snapshot follows rm %s*" % kind, s.stderr())
+                       "a snapshot follows the loss of %s*" % kind, s.stderr())
+                tap.ok(wait_until(lambda: folder.files("owner")), "the directory has an owner")
                 c.set(b"later", b"1")
             crash(s)
             with start(folder) as s, s.conn() as c:
                 tap.is_([c.get(key) for key in (b"kept", b"changed", b"later")],
                         [b"1" * 1000, b"new", b"1"], "and a crash loses nothing")
+
+
+def stop_right_after_a_removal_loses_nothing():
+    with Folder() as folder:
+        with start(folder) as s, s.conn() as c:
+            c.set(b"kept", b"1" * 1000)
+        with start(folder):
+            os.remove(*folder.files("snapshot."))
+        with start(folder) as s, s.conn() as c:
+            tap.is_(c.get(b"kept"), b"1" * 1000, "the stop has written a snapshot")
 
 
 def removed_directory_is_a_failed_disk():
@@ -358,4 +370,4 @@ if __name__ == "__main__":
     tap.run([clean_stop, crashes, flush_all, evicted, less_memory, stopped_twice, damaged, strict,
              lone_nodes, small_files_are_unusable, refused, empty_directory_takes_the_first_write,
              failed_disk_refuses_writes_until_it_works, removed_files_are_written_again,
-             removed_directory_is_a_failed_disk])
+             stop_right_after_a_removal_loses_nothing, removed_directory_is_a_failed_disk])

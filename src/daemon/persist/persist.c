@@ -233,7 +233,7 @@ err_t
 persist_serve(struct persist *p, struct worker_threads *workers, struct err_detail *d)
 {
     struct wal_thread_config writer = {
-        .node = p->config.node, .dir = &p->dir, .ring = p->ring,
+        .node = p->config.node, .dir = &p->dir, .ring = p->ring, .name = p->config.name,
         .stop = persist_on_news, .arg = p,
     };
     struct snapshot_thread_config snapshots = { .node = p->config.node, .dir = &p->dir };

@@ -132,31 +132,27 @@ segments_missing(const struct wal_writer *s)
     if (file_list_read(s->config.dir->vfs, &files, NULL)) {
         return s->missing;
     }
-    uint64_t missing = file_list_missing(&files, wal_writer_segment(s));
+    uint64_t missing = file_list_missing(&files, s->config.dir->next - 1);
 
     file_list_free(&files);
     return missing;
 }
 
-bool
+void
 wal_writer_check_files(struct wal_writer *s)
 {
-    if (s->failing || s->mark != MARK_CURRENT) { /* the node may remove files itself */
-        return true;
-    }
     uint64_t before = s->missing;
 
+    if (s->mark != MARK_CURRENT) { /* a snapshot will replace all files */
+        s->missing = 0;
+        return;
+    }
     s->missing = segments_missing(s);
     /* One listing can miss a snapshot that is being renamed, so a second one confirms it. */
-    if (s->missing > before) {
-        s->missing = segments_missing(s);
+    if (s->missing > before && (s->missing = segments_missing(s)) > before) {
+        log_line(LOG_LEVEL_ERROR, "disk: files were removed from %s; writing a new snapshot, but "
+                 "restart the node if the directory itself was removed", s->config.dir->vfs->path);
+        s->missing = 0;
+        wal_errors_mark_gap(s);
     }
-    if (s->missing <= before) {
-        return true;
-    }
-    log_line(LOG_LEVEL_ERROR, "disk: files were removed from %s; a new snapshot replaces them",
-             s->config.dir->vfs->path);
-    s->missing = 0; /* after that snapshot */
-    wal_errors_mark_gap(s);
-    return false;
 }

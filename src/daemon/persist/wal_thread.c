@@ -1,5 +1,6 @@
 #include "daemon/persist/wal_thread.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/panic.h"
 #include "daemon/client/worker_threads.h"
 #include "daemon/os/thread.h"
@@ -102,11 +103,28 @@ writer_tell(struct wal_thread *w, enum thread_req thread_req, bool worked)
     }
 }
 
+/* Replaces the files that another program has removed.  Errors are retried at the next call. */
+static void
+files_check(struct wal_thread *w)
+{
+    struct datadir *dir = w->config.dir;
+
+    wal_writer_check_files(w->wal_writer);
+    if (vfs_identify(dir->vfs, DATADIR_RING).inode == 0) {
+        ring_file_renew(w->config.ring);
+    }
+    if (vfs_identify(dir->vfs, "owner").inode == 0 &&
+        !datadir_renew_owner(dir->vfs, dir->node, w->config.name, NULL)) {
+        log_line(LOG_LEVEL_WARNING, "disk: %s/owner was removed; it has been written again",
+                 dir->vfs->path);
+    }
+}
+
 static void *
 writer_main(void *arg)
 {
     struct wal_thread *w = arg;
-    usec_t checked = clock_now() - CHECK_EVERY;
+    usec_t checked = clock_now();
 
     thread_begin("mp-wal");
     pthread_mutex_lock(&w->thread.lock);
@@ -121,11 +139,9 @@ writer_main(void *arg)
         if (!worked && wal_writer_wants_stop(w->wal_writer)) {
             w->config.stop(w->config.arg);
         }
-        if (clock_now() - checked >= CHECK_EVERY) {
+        if (clock_now() - checked >= CHECK_EVERY || thread_req == THREAD_REQ_SYNC) {
             checked = clock_now();
-            if (!wal_writer_check_files(w->wal_writer)) {
-                ring_file_renew(w->config.ring);
-            }
+            files_check(w);
         }
         ring_file_step(w->config.ring);
         pthread_mutex_lock(&w->thread.lock);
@@ -171,6 +187,9 @@ wal_thread_start(const struct wal_thread_config *config, struct wal_thread **ret
     pthread_mutex_init(&w->wishing, NULL);
     thread_cond_init(&w->granted);
     e = wal_writer_new(&wal_writer, clock_now(), &w->wal_writer, d);
+    if (!e) {
+        wal_writer_check_files(w->wal_writer);
+    }
     if (!e && !thread_worker_start(&w->thread, writer_main, w)) {
         e = err_set(d, ERR_NOMEM, "cannot start the write-ahead log thread");
     }

@@ -18,6 +18,7 @@ struct wal_thread_config {
     struct node      *node; /* not owned; node->wal is there */
     struct datadir   *dir;  /* not owned */
     struct ring_file *ring; /* not owned */
+    const char       *name; /* of the directory's owner; not owned */
     struct slice      notes; /* see struct wal_writer_config */
     /* wal_writer_wants_stop().  Called in the writer's thread. */
     void          (*stop)(void *arg);

@@ -42,8 +42,8 @@ void wal_writer_free(struct wal_writer *s);
  */
 bool wal_writer_run(struct wal_writer *s, usec_t now, bool cut, bool sync);
 /* Marks the directory as incomplete if another program has removed a needed file since the last
- * call, and then returns false.  The first call accepts the files that the recovery has accepted. */
-bool wal_writer_check_files(struct wal_writer *s);
+ * call.  Make the first call right after the recovery: it accepts what is missing then. */
+void wal_writer_check_files(struct wal_writer *s);
 /* Returns the bit set of log buffers with a thread that waited for the last round. */
 uint64_t wal_writer_awaited(struct wal_writer *s);
 /* Returns the time until the next round, unless a buffer becomes urgent. */

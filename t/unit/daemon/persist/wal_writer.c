@@ -310,3 +310,24 @@ Test(wal_writer, dropped_changes_are_counted)
     cr_expect_not(wal_writer_is_complete(w.wal_writer));
     world_fini(&w);
 }
+
+/* The operator makes room for a node that has started on a full disk. */
+Test(wal_writer, removed_segment_is_noticed_while_the_disk_fails)
+{
+    struct world w;
+
+    world_init(&w, "interval=1000");
+    wal_writer_free(w.wal_writer);
+    set(&w, "on_disk_error", "readonly");
+    w.disk.room = 1;
+    scribe_begin(&w, "");
+    wal_writer_check_files(w.wal_writer);
+    cr_expect_not(wal_writer_run(w.wal_writer, w.engine.now, false, false));
+    wal_writer_check_files(w.wal_writer);
+    cr_expect(wal_writer_is_complete(w.wal_writer), "a failed attempt leaves nothing missing");
+    cr_assert_eq(w.disk.vfs.ops->remove(&w.disk.vfs, "log.000000000001"), 0);
+    wal_writer_check_files(w.wal_writer);
+    cr_expect_not(wal_writer_is_complete(w.wal_writer));
+    cr_expect_geq(disk_size(&w.disk, "behind"), 0);
+    world_fini(&w);
+}
