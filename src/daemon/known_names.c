@@ -1,5 +1,6 @@
 #include "daemon/known_names.h"
 #include "base/log.h"
+#include "daemon/os/file_place.h"
 #include "daemon/os/run_marker.h"
 #include "daemon/os/small_file.h"
 #include "node/core/node.h"
@@ -18,7 +19,10 @@ path_find(struct known_names *k, const struct settings *s)
     bool has_disk = s->disk.data_dir[0] != '\0' && !settings_is_gateway(s);
 
     if (!has_disk && s->ext.memory_file[0] != '\0' && settings_holds_keys(s)) {
-        (void)snprintf(k->path, sizeof k->path, "%s.logins", s->ext.memory_file);
+        char name[PATH_MAX];
+
+        (void)snprintf(name, sizeof name, "%s.logins", s->ext.memory_file);
+        file_place_complete(name, k->path);
     } else if (!run_marker_find_path(s, has_disk ? s->disk.data_dir : NULL, "logins", k->path)) {
         k->path[0] = '\0'; /* the finding crashes_unknown has the remedy */
     }

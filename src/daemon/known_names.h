@@ -14,7 +14,7 @@ struct node;
 /* Starts zeroed. */
 struct known_names {
     char path[PATH_MAX]; /* empty: there is no place for the file */
-    const char *saved;   /* the names of the last attempt */
+    const char *saved;   /* the names of the last attempt; NULL: save them again */
 };
 
 /* Gives the node the names of its last run. If the file is damaged, logs that; only operators then

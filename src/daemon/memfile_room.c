@@ -64,9 +64,8 @@ room_review(struct memfile_room *r)
     uint64_t wanted = stop_bytes(s) + system_bytes(fd, room), kept = r->node->facts.file_reserve;
     uint64_t needed = limit + (wanted > kept ? wanted : kept);
     bool is_short = room < needed;
-    struct stat st;
 
-    metric_set(&r->node->shared, M_FILE_REMOVED, fstat(fd, &st) == 0 && st.st_nlink == 0);
+    metric_set(&r->node->shared, M_FILE_REMOVED, file_place_is_lost(&r->place));
     metric_set(&r->node->shared, M_MEMORY_FILE_SHORT, is_short ? (int64_t)(needed - room) : 0);
     if (is_short && !r->has_warned) {
         log_line(LOG_LEVEL_WARNING,
@@ -94,6 +93,7 @@ memfile_room_watch(struct memfile_room *r, struct node *n, struct loop *loop)
         return;
     }
     *r = (struct memfile_room){ .node = n };
+    file_place_init(&r->place, n->settings->ext.memory_file);
     ev_timer_init(&r->timer, room_on_timer, REVIEW_SECONDS, REVIEW_SECONDS);
     r->timer.data = r;
     ev_timer_start(loop->ev, &r->timer);

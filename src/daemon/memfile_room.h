@@ -5,12 +5,14 @@
  * fails if /run is full.  Main thread.  Tested in t/scenarios/memory_file_unusable.py.
  */
 #pragma once
+#include "daemon/os/file_place.h"
 #include "net/loop.h"
 #include "node/core/node.h"
 
 struct memfile_room {
     struct ev_timer timer;
     struct node *node;
+    struct file_place place;
     bool has_warned;
 };
 

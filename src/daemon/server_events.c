@@ -475,6 +475,9 @@ server_look_at_disk(struct server *srv)
         startup_detach(&srv->startup);
         server_loaded(srv);
     }
+    if (persist_take_emptied(srv->persist)) {
+        srv->names.saved = NULL;
+    }
     if (persist_wants_stop(srv->persist) && srv->code == 0) {
         srv->code = EX_IOERR;
         server_begin_stop(srv, false);

@@ -453,19 +453,6 @@ flash_file_open(const struct flash_file_config *config, struct flash_file *ret,
 
 /* -- closing ----------------------------------------------------------------------------------- */
 
-bool
-flash_file_is_removed(const struct flash_file *f)
-{
-    struct stat st;
-
-    for (unsigned i = 0; i < f->files; i++) {
-        if (fstat(f->fd[i], &st) == 0 && st.st_nlink == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 int
 flash_file_save(struct flash_file *f, struct flash_saved saved, int64_t closed_at)
 {

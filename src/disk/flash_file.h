@@ -65,8 +65,6 @@ int flash_file_locate(const struct flash_file *f, uint64_t offset, uint64_t *ret
 /* These return 0 or an errno value.  The end of a file is EIO. */
 int flash_file_read(const struct flash_file *f, char *room, size_t bytes, uint64_t offset);
 int flash_file_write(const struct flash_file *f, const char *bytes, size_t len, uint64_t offset);
-/* True if one of the files no longer has a name.  It still works, until it is closed. */
-bool flash_file_is_removed(const struct flash_file *f);
 
 /* Copies the live map into the file, syncs, marks the file as closed, and removes the shared
  * memory. No stub may change any more.  closed_at: the time of day.  Returns 0 or an errno value.

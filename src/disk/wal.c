@@ -200,6 +200,16 @@ wal_sync(struct wal *l, struct err_detail *d)
     return error != 0 ? log_fail(l, error, "sync", d) : ERR_OK;
 }
 
+bool
+wal_was_truncated(const struct wal *l)
+{
+    char head[FILE_HEAD];
+    size_t len;
+
+    return l->error == 0 && l->dir->vfs->ops->read(l->now.file, head, sizeof head, 0, &len) == 0 &&
+           file_format(slice_of(head, len)) == 0;
+}
+
 uint64_t
 wal_segment(const struct wal *l)
 {

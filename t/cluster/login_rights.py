@@ -120,6 +120,22 @@ def files_remember_tenants():
                     tap.ok(not damage or node.logs("it is damaged"), "damage is logged")
 
 
+def emptied_data_directory_remembers_tenants():
+    with tenants.files() as f:
+        f.users.write_text(users("root", "shop", "blog"))
+        f.change(SHOP + BLOG)
+        data = f.folder / "data"
+        with Node(0, *f.options, "--data-dir", data):
+            wait_until((data / ".logins").exists)
+            for file in list(data.iterdir()):
+                file.unlink()
+            tap.ok(wait_until((data / ".logins").exists), "the names are saved again")
+        f.change(SHOP)
+        with Node(0, *f.options, "--data-dir", data) as node:
+            tap.ok(wait_until(lambda: rights(node, "root") == ALL), "the node serves")
+            tap.is_(rights(node, "blog"), set(), "the former tenant has no rights")
+
+
 def process_without_its_cluster_grants_nothing():
     with tenants.files(SHOP) as f:
         f.users.write_text(users("root", "shop", "stray"))
@@ -191,6 +207,7 @@ def config_check_names_logins():
 if __name__ == "__main__":
     tap.run([operators_hold_where_the_setting_is_missing,
              rights_narrow_at_once_and_widen_by_agreement, former_tenant_stays_one,
-             files_remember_tenants, process_without_its_cluster_grants_nothing,
+             files_remember_tenants, emptied_data_directory_remembers_tenants,
+             process_without_its_cluster_grants_nothing,
              removed_user_loses_connections_and_streams, tenant_leaves_connections_to_others,
              config_check_names_logins])

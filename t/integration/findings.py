@@ -111,13 +111,13 @@ def settings_that_do_not_fit():
 
 
 def removed_files():
-    for option in "--flash-path=%s:32m", "--memory-file=%s":
+    for option in "--flash-path=%s:32m", "--memory-file=%s", "--data-dir=%s":
         file = path()
         with Node(0, HTTP, "-m", 16, option % file) as node:
             shows(node, gone="file_removed")
-            file.unlink()
+            moved = file.rename(path())
             shows(node, "file_removed")
-        with Node(0, HTTP, "-m", 16, option % file) as node:
+            moved.rename(file)
             shows(node, gone="file_removed")
 
 

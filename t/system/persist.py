@@ -4,6 +4,7 @@
 import os
 import resource
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -309,9 +310,13 @@ def failed_disk_refuses_writes_until_it_works():
             tap.is_(c.get(b"first"), b"3", "and survive a crash")
 
 
+def empty(path):
+    os.truncate(path, 0)
+
+
 def removed_files_are_written_again():
     for kind, remove in (("log.", os.remove), ("snapshot.", os.remove), ("", os.remove),
-                         ("snapshot.", lambda path: os.truncate(path, 0))):
+                         ("snapshot.", empty), ("log.", empty)):
         with Folder() as folder:
             with start(folder) as s, s.conn() as c:
                 c.set(b"kept", b"1" * 1000)
@@ -321,10 +326,12 @@ def removed_files_are_written_again():
                 c.set(b"changed", b"new")
                 for path in folder.files(kind):
                     remove(path)
+                c.set(b"changed", b"new")  # an emptied segment grows again
                 tap.ok(wait_until(lambda s=s: "files were removed" in s.stderr()
                                   and figure(s, "snapshots") > 0 and state(s) == "ok"),
                        "a snapshot follows the loss of %s*" % kind, s.stderr())
-                tap.ok(wait_until(lambda: folder.files("owner")), "the directory has an owner")
+                tap.ok(wait_until(lambda: folder.files("owner") and folder.files(".running")),
+                       "the small files are there")
                 c.set(b"later", b"1")
             crash(s)
             with start(folder) as s, s.conn() as c:
@@ -340,6 +347,33 @@ def stop_right_after_a_removal_loses_nothing():
             os.remove(*folder.files("snapshot."))
         with start(folder) as s, s.conn() as c:
             tap.is_(c.get(b"kept"), b"1" * 1000, "the stop has written a snapshot")
+
+
+def copy_in_place_of_the_directory_is_not_served():
+    with Folder() as folder, Folder() as moved:
+        s = start(folder, fsync="always")
+        with s.conn() as c:
+            c.set(b"changed", b"old")
+            os.rename(folder.path, moved.path)
+            shutil.copytree(moved.path, folder.path)
+            c.set(b"changed", b"new")
+        tap.ok(wait_until(lambda: folder.files("behind")), "the copy is marked", s.stderr())
+        crash(s)
+        for place, wanted in (folder, None), (moved, b"new"):
+            with start(place) as s, s.conn() as c:
+                tap.is_(c.get(b"changed"), wanted, "only the original has the value")
+
+
+def daemon_keeps_a_relative_directory():
+    """It changes to / once it serves."""
+    with Folder() as folder:
+        user = ["-u", "root"] if os.geteuid() == 0 else []
+        subprocess.run([PROGRAM, "-d", *user, "--http=no", "-l", "127.0.0.1", "-p", "-1", "-P",
+                        "pid", "--data-dir=data"], cwd=folder.path, check=True, capture_output=True)
+        with open(folder.path + "/pid") as file:
+            os.kill(int(file.read()), signal.SIGTERM)
+        wait_until(lambda: not folder.files("pid"))
+        tap.ok(".running" not in os.listdir(folder.path + "/data"), "its stop counts as no crash")
 
 
 def removed_directory_is_a_failed_disk():
@@ -370,4 +404,5 @@ if __name__ == "__main__":
     tap.run([clean_stop, crashes, flush_all, evicted, less_memory, stopped_twice, damaged, strict,
              lone_nodes, small_files_are_unusable, refused, empty_directory_takes_the_first_write,
              failed_disk_refuses_writes_until_it_works, removed_files_are_written_again,
-             stop_right_after_a_removal_loses_nothing, removed_directory_is_a_failed_disk])
+             stop_right_after_a_removal_loses_nothing, removed_directory_is_a_failed_disk,
+             copy_in_place_of_the_directory_is_not_served, daemon_keeps_a_relative_directory])

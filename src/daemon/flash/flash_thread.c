@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "daemon/flash/read_pool.h"
+#include "daemon/os/file_place.h"
 #include "daemon/os/store_team.h"
 #include "daemon/os/systemd.h"
 #include "daemon/os/thread.h"
@@ -26,6 +27,7 @@ enum phase { PHASE_LOADS, PHASE_LOAD_FAILED, PHASE_LOADED, PHASE_SERVES };
 struct flash_thread {
     struct flash_thread_config config;
     struct flash_file file;
+    struct file_place place[FLASH_FILES_MAX];
     struct flash_writer *writer;
     struct read_pool *pool;
     struct store_team *team;
@@ -162,6 +164,9 @@ flash_thread_open(const struct flash_thread_config *config, struct flash_thread 
     if (e) {
         return e;
     }
+    for (unsigned i = 0; i < t->file.files; i++) {
+        file_place_init(&t->place[i], t->file.path[i]);
+    }
     opening_log(&t->file);
     if (!config->has_data_dir) {
         limits_log(&t->file);
@@ -248,6 +253,17 @@ values_load(struct flash_thread *t)
     t->config.loaded(t->config.arg);
 }
 
+static void
+places_check(struct flash_thread *t)
+{
+    bool is_lost = false;
+
+    for (unsigned i = 0; i < t->file.files; i++) {
+        is_lost |= file_place_is_lost(&t->place[i]);
+    }
+    metric_set(&t->config.node->flash_metrics, M_FILE_REMOVED, is_lost);
+}
+
 static void *
 thread_main(void *arg)
 {
@@ -269,8 +285,7 @@ thread_main(void *arg)
         }
         if (clock_now() - checked >= USEC_PER_SEC) {
             checked = clock_now();
-            metric_set(&t->config.node->flash_metrics, M_FILE_REMOVED,
-                       flash_file_is_removed(&t->file));
+            places_check(t);
         }
         thread_worker_sleep(&t->thread, sleep);
     }

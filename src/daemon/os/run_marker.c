@@ -1,6 +1,7 @@
 #include "daemon/os/run_marker.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "daemon/os/file_place.h"
 #include "daemon/os/startup.h"
 #include "settings/settings.h"
 
@@ -71,7 +72,10 @@ run_marker_find_path(const struct settings *s, const char *data_dir, const char 
 
     out[0] = '\0';
     if (data_dir != NULL) {
-        len = snprintf(out, size, "%s/.%s", data_dir, name);
+        char folder[PATH_MAX];
+
+        file_place_complete(data_dir, folder);
+        len = snprintf(out, size, "%s/.%s", folder, name);
     } else if (runtime != NULL && runtime[0] == '/') {
         len = snprintf(out, size, "%.*s/.%s-%lld", (int)strcspn(runtime, ":"), runtime, name, port);
     } else if (port >= 0) { /* a server on a random port has no predecessor */

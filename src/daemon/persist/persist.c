@@ -1,6 +1,7 @@
 #include "daemon/persist/persist.h"
 #include "base/log.h"
 #include "daemon/os/thread_team.h"
+#include "daemon/persist/dir_repair.h"
 #include "daemon/persist/persist_quarantine.h"
 #include "daemon/persist/recovery.h"
 #include "daemon/persist/ring_file.h"
@@ -29,6 +30,7 @@ struct persist {
     struct recovery         *recovery;
     struct recovery_scan_sum sum; /* summary of the recovered data */
     struct ring_file        *ring;
+    struct dir_repair        repair;
     struct buf               last_ring; /* of the last run */
     struct vote_file        *votes;     /* NULL: standalone */
     struct wal_thread       *writer;
@@ -101,6 +103,7 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
         .store = config->node->store,
         .queues = (unsigned)s->net.threads + 1,
     };
+    char path[PATH_MAX];
     struct persist *p;
     err_t e;
 
@@ -113,7 +116,8 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
         return err_set(d, ERR_NOMEM, "out of memory for the data directory");
     }
     p->config = *config;
-    e = vfs_open(s->disk.data_dir, true, &p->vfs, d);
+    file_place_complete(s->disk.data_dir, path);
+    e = vfs_open(path, true, &p->vfs, d);
     if (!e) {
         e = persist_quarantine_open(p->vfs, s, config->id, config->name, &p->dir, d);
     }
@@ -121,6 +125,8 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
         room_warn(&p->dir, s);
         last_ring_read(p);
         p->ring = ring_file_new(&p->dir);
+        p->repair = (struct dir_repair){ .dir = &p->dir, .ring = p->ring, .name = config->name };
+        file_place_init(&p->repair.place, path);
     }
     if (!e && p->ring == NULL) {
         e = err_set(d, ERR_NOMEM, "out of memory for the data directory");
@@ -233,8 +239,8 @@ err_t
 persist_serve(struct persist *p, struct worker_threads *workers, struct err_detail *d)
 {
     struct wal_thread_config writer = {
-        .node = p->config.node, .dir = &p->dir, .ring = p->ring, .name = p->config.name,
-        .stop = persist_on_news, .arg = p,
+        .node = p->config.node, .dir = &p->dir, .ring = p->ring, .repair = &p->repair,
+        .changed = persist_on_news, .arg = p,
     };
     struct snapshot_thread_config snapshots = { .node = p->config.node, .dir = &p->dir };
     struct vote_file_config votes = { .dir = &p->dir, .saved = persist_on_votes, .arg = p };
@@ -276,6 +282,12 @@ bool
 persist_wants_stop(const struct persist *p)
 {
     return p->writer != NULL && wal_writer_wants_stop(wal_thread_writer(p->writer));
+}
+
+bool
+persist_take_emptied(struct persist *p)
+{
+    return atomic_exchange(&p->repair.was_emptied, false);
 }
 
 struct slice

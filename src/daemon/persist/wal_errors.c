@@ -149,9 +149,10 @@ wal_writer_check_files(struct wal_writer *s)
     }
     s->missing = segments_missing(s);
     /* One listing can miss a snapshot that is being renamed, so a second one confirms it. */
-    if (s->missing > before && (s->missing = segments_missing(s)) > before) {
-        log_line(LOG_LEVEL_ERROR, "disk: files were removed from %s; writing a new snapshot, but "
-                 "restart the node if the directory itself was removed", s->config.dir->vfs->path);
+    if ((s->missing > before && (s->missing = segments_missing(s)) > before) ||
+        wal_was_truncated(s->log)) {
+        log_line(LOG_LEVEL_ERROR, "disk: files were removed from %s, or emptied; the node needs a "
+                 "new snapshot", s->config.dir->vfs->path);
         s->missing = 0;
         wal_errors_mark_gap(s);
     }

@@ -1,9 +1,9 @@
 #include "daemon/persist/wal_thread.h"
 #include "base/clock.h"
-#include "base/log.h"
 #include "base/panic.h"
 #include "daemon/client/worker_threads.h"
 #include "daemon/os/thread.h"
+#include "daemon/persist/dir_repair.h"
 #include "daemon/persist/ring_file.h"
 #include "daemon/persist/wal_writer.h"
 #include "node/core/node.h"
@@ -103,23 +103,6 @@ writer_tell(struct wal_thread *w, enum thread_req thread_req, bool worked)
     }
 }
 
-/* Replaces the files that another program has removed.  Errors are retried at the next call. */
-static void
-files_check(struct wal_thread *w)
-{
-    struct datadir *dir = w->config.dir;
-
-    wal_writer_check_files(w->wal_writer);
-    if (vfs_identify(dir->vfs, DATADIR_RING).inode == 0) {
-        ring_file_renew(w->config.ring);
-    }
-    if (vfs_identify(dir->vfs, "owner").inode == 0 &&
-        !datadir_renew_owner(dir->vfs, dir->node, w->config.name, NULL)) {
-        log_line(LOG_LEVEL_WARNING, "disk: %s/owner was removed; it has been written again",
-                 dir->vfs->path);
-    }
-}
-
 static void *
 writer_main(void *arg)
 {
@@ -137,11 +120,14 @@ writer_main(void *arg)
         worked = wal_writer_run(w->wal_writer, clock_now(), thread_req == THREAD_REQ_ROTATE,
                                 thread_req == THREAD_REQ_SYNC);
         if (!worked && wal_writer_wants_stop(w->wal_writer)) {
-            w->config.stop(w->config.arg);
+            w->config.changed(w->config.arg);
         }
         if (clock_now() - checked >= CHECK_EVERY || thread_req == THREAD_REQ_SYNC) {
             checked = clock_now();
-            files_check(w);
+            wal_writer_check_files(w->wal_writer);
+            if (w->config.repair && dir_repair_step(w->config.repair, &w->config.node->disk)) {
+                w->config.changed(w->config.arg);
+            }
         }
         ring_file_step(w->config.ring);
         pthread_mutex_lock(&w->thread.lock);

@@ -12,16 +12,17 @@ struct ring_file;
 struct node;
 struct wal_writer;
 struct worker_threads;
+struct dir_repair;
 struct wal_thread;
 
 struct wal_thread_config {
     struct node      *node; /* not owned; node->wal is there */
     struct datadir   *dir;  /* not owned */
     struct ring_file *ring; /* not owned */
-    const char       *name; /* of the directory's owner; not owned */
+    struct dir_repair *repair; /* not owned; may be NULL */
     struct slice      notes; /* see struct wal_writer_config */
-    /* wal_writer_wants_stop().  Called in the writer's thread. */
-    void          (*stop)(void *arg);
+    /* wal_writer_wants_stop(), or repair->was_emptied.  Called in the writer's thread. */
+    void          (*changed)(void *arg);
     void             *arg;
 };
 

@@ -1,0 +1,59 @@
+#include "daemon/persist/dir_repair.h"
+#include "base/log.h"
+#include "daemon/persist/ring_file.h"
+#include "types/metrics.h"
+
+/* A copy in the directory's place lacks the later changes, so the next start must set it aside.
+ * One that another node uses is left alone. */
+static void
+copy_mark(const char *path)
+{
+    struct vfs *v;
+
+    if (vfs_open(path, false, &v, NULL)) {
+        return;
+    }
+    if (vfs_identify(v, "current").inode != 0 && v->ops->lock(v) == 0 &&
+        v->ops->rename(v, "current", "behind") == 0) {
+        (void)v->ops->sync_names(v);
+    }
+    vfs_close(v);
+}
+
+static void
+place_check(struct dir_repair *r, struct metrics *m)
+{
+    bool is_lost = file_place_is_lost(&r->place);
+
+    if (is_lost && !r->is_lost) {
+        log_line(LOG_LEVEL_ERROR,
+                 "disk: %.200s was removed, moved or replaced; a restart from there starts with an "
+                 "empty cache",
+                 r->place.path);
+    }
+    if (is_lost) {
+        copy_mark(r->place.path);
+    }
+    r->is_lost = is_lost;
+    metric_set(m, M_FILE_REMOVED, is_lost);
+}
+
+bool
+dir_repair_step(struct dir_repair *r, struct metrics *m)
+{
+    struct vfs *v = r->dir->vfs;
+    struct vfs_file *marker = NULL;
+
+    place_check(r, m);
+    if (vfs_identify(v, DATADIR_RING).inode == 0) {
+        ring_file_renew(r->ring);
+    }
+    if (vfs_identify(v, "owner").inode != 0 ||
+        datadir_renew_owner(v, r->dir->node, r->name, NULL)) {
+        return false;
+    }
+    (void)v->ops->open(v, ".running", VFS_CREATE, &marker); /* daemon/os/run_marker.h */
+    v->ops->close(marker);
+    atomic_store(&r->was_emptied, true);
+    return true;
+}

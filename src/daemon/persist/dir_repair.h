@@ -1,0 +1,28 @@
+/*
+ * dir_repair.h - limits the harm when another program empties, moves or replaces the data directory
+ * of a running node.  wal_writer_check_files() covers the segments and snapshots.
+ *
+ * The log writer's thread, unless noted.  Tested in t/system/persist.py.
+ */
+#pragma once
+#include "daemon/os/file_place.h"
+#include "disk/datadir.h"
+
+#include <stdatomic.h>
+
+struct metrics;
+struct ring_file;
+
+/* Starts zeroed, but for the first four members.  Owns nothing. */
+struct dir_repair {
+    struct datadir *dir;
+    struct ring_file *ring;
+    const char *name; /* of the directory's owner */
+    struct file_place place;
+    bool is_lost;             /* at the last step */
+    _Atomic bool was_emptied; /* the main thread clears it, and writes its own files again */
+};
+
+/* Writes missing files again, and reports a lost directory in the log and in m.  Returns true if it
+ * has set was_emptied.  Errors are retried at the next call. */
+bool dir_repair_step(struct dir_repair *r, struct metrics *m);
