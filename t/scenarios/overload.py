@@ -156,6 +156,9 @@ def quiet_writes_of_closed_clients_outlast_max_connections():
         for key in keys:
             with gateway.socket() as sock:
                 sock.sendall(b"set %s 0 0 30000 noreply\r\n%s\r\n" % (key, overloading.VALUE))
+            if key == keys[90]:  # until a command has waited, clients above the limit are refused
+                with gateway.conn() as conn:
+                    poll(lambda conn=conn: conn.stats(b"cluster")["overload_waits"] != "0")
         tap.ok(poll(lambda: all(map(direct.get, reversed(keys)))), "all values are stored")
         with gateway.conn() as conn:
             tap.ok(int(conn.stats()["listen_disabled_num"]) > 0, "the limit was reached")
