@@ -77,21 +77,71 @@ known_names_load(struct known_names *k, struct node *n)
     }
 }
 
+/* True also if that cannot be told. */
+static bool
+file_has(const char *path, struct slice text)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+
+    if (fd < 0) {
+        return errno != ENOENT;
+    }
+    char *room = malloc(text.len + 1);
+    size_t len = 0;
+    bool ret = room == NULL || (small_file_read(fd, room, text.len + 1, &len) == ERR_OK &&
+                                slice_eq(slice_of(room, len), text));
+
+    free(room);
+    (void)close(fd);
+    return ret;
+}
+
+static void
+file_write(struct known_names *k)
+{
+    int error = small_file_replace(k->path, login_names_text(k->saved));
+
+    if (error != 0 && error != k->error) {
+        log_line(LOG_LEVEL_WARNING,
+                 "auth: cannot write %.200s, %s; set operators, or a restart may forget which "
+                 "logins were tenants",
+                 k->path, strerror(error));
+    }
+    k->error = error;
+}
+
 void
-known_names_save(struct known_names *k, const struct node *n)
+known_names_check(struct known_names *k)
+{
+    /* A missing folder may be made again.  Other errors wait for new names. */
+    if (k->saved != NULL && (k->error == 0 || k->error == ENOENT) &&
+        !file_has(k->path, login_names_text(k->saved))) {
+        file_write(k);
+    }
+}
+
+static void
+names_on_timer(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    (void)ev;
+    (void)events;
+    known_names_check(w->data);
+}
+
+void
+known_names_save(struct known_names *k, const struct node *n, struct loop *loop)
 {
     const char *names = node_rights_table(n)->names;
 
     if (names == NULL || names == k->saved || k->path[0] == '\0') {
         return;
     }
-    k->saved = names;
-    int error = small_file_replace(k->path, login_names_text(names));
-
-    if (error != 0) {
-        log_line(LOG_LEVEL_WARNING,
-                 "auth: cannot write %.200s, %s; set operators, or a restart may forget which "
-                 "logins were tenants",
-                 k->path, strerror(error));
+    if (k->saved == NULL) {
+        ev_timer_init(&k->timer, names_on_timer, 1., 1.);
+        k->timer.data = k;
+        ev_timer_start(loop->ev, &k->timer);
     }
+    k->saved = names;
+    k->error = 0;
+    file_write(k);
 }

@@ -452,6 +452,7 @@ server_stop(struct server *srv)
         stop_deadline_extend(clock_now() + 2 * time); /* the same again for the device's cache */
         flash_thread_save(srv->flash, slice_of(srv->ring.ptr, srv->ring.len), time);
     }
+    known_names_check(&srv->names);
     run_marker_close(srv->runs && srv->code == 0); /* within the deadline: its disk may hang */
     stop_deadline_extend(INT64_MAX); /* a memory file that is not saved completely is lost */
     memfile_save(&srv->memfile, srv->node, slice_of(srv->ring.ptr, srv->ring.len));

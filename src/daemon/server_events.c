@@ -192,7 +192,7 @@ server_follow_logins(struct server *srv)
 {
     const char *users = auth_users(srv->node->auth);
 
-    known_names_save(&srv->names, srv->node);
+    known_names_save(&srv->names, srv->node, &srv->loop);
     if (users != srv->users) {
         srv->users = users;
         worker_threads_follow_settings(srv->workers);
@@ -474,9 +474,6 @@ server_look_at_disk(struct server *srv)
         }
         startup_detach(&srv->startup);
         server_loaded(srv);
-    }
-    if (persist_take_emptied(srv->persist)) {
-        srv->names.saved = NULL;
     }
     if (persist_wants_stop(srv->persist) && srv->code == 0) {
         srv->code = EX_IOERR;

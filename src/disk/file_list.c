@@ -73,13 +73,38 @@ file_list_free(struct file_list *f)
 }
 
 uint64_t
-file_list_missing(const struct file_list *files, uint64_t last)
+file_list_base(const struct file_list *files)
 {
-    uint64_t first = 1, present = 0;
+    uint64_t first = 1;
 
     for (size_t i = files->segments; i < files->count; i++) {
         first = files->list[i].bytes >= FILE_HEAD ? files->list[i].head.number : first;
     }
+    return first;
+}
+
+uint64_t
+file_list_stamp(const struct file_list *files, struct vfs *v, uint64_t first, uint64_t end)
+{
+    char name[DATADIR_NAME_MAX];
+    uint64_t sum = 0;
+
+    for (size_t i = 0; i < files->count; i++) {
+        const struct file_head *h = &files->list[i].head;
+
+        if (h->kind == FILE_LOG ? h->number >= first && h->number < end : h->number == first) {
+            datadir_name(h->kind, h->number, false, name);
+            sum += vfs_stamp(v, name);
+        }
+    }
+    return sum;
+}
+
+uint64_t
+file_list_missing(const struct file_list *files, uint64_t last)
+{
+    uint64_t first = file_list_base(files), present = 0;
+
     for (size_t i = 0; i < files->segments; i++) {
         const struct file_list_file *f = &files->list[i];
 

@@ -24,6 +24,12 @@ struct file_list {
 /* May return ERR_IO or ERR_NOMEM. After ERR_OK call file_list_free(). */
 MUST_CHECK err_t file_list_read(struct vfs *v, struct file_list *ret, struct err_detail *d);
 void file_list_free(struct file_list *f);
+/* Returns the number of the newest snapshot, from which on a start needs the segments; 1: none. */
+uint64_t file_list_base(const struct file_list *files);
+/* Returns the sum of vfs_stamp() for the snapshot `first`, and the segments from there to before
+ * `end`. */
+uint64_t file_list_stamp(const struct file_list *files, struct vfs *v, uint64_t first,
+                         uint64_t end);
 /* Returns how many of the segments from the newest snapshot up to `last` are missing or
  * emptied.  Such a snapshot counts as the segments that it has replaced. */
 uint64_t file_list_missing(const struct file_list *files, uint64_t last);

@@ -1,5 +1,6 @@
 #define _GNU_SOURCE /* sync_file_range() */
 #include "disk/vfs.h"
+#include "base/hash.h"
 
 #include <assert.h>
 #include <dirent.h>
@@ -362,6 +363,19 @@ vfs_identify(struct vfs *v, const char *name)
     }
 #endif
     return id;
+}
+
+uint64_t
+vfs_stamp(struct vfs *v, const char *name)
+{
+    struct stat st;
+
+    if (v->ops != &system_ops || fstatat(system_of(v)->fd, name, &st, 0) < 0) {
+        return 0;
+    }
+    const int64_t facts[] = { st.st_size, st.st_mtim.tv_sec, st.st_mtim.tv_nsec };
+
+    return hash_bytes(facts, sizeof facts);
 }
 
 int

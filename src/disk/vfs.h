@@ -68,6 +68,8 @@ struct vfs_identity {
 };
 /* Only a result of vfs_open() knows identities. */
 struct vfs_identity vfs_identify(struct vfs *v, const char *name);
+/* Returns a hash of the file's size and time of modification; 0 if those are unknown. */
+uint64_t vfs_stamp(struct vfs *v, const char *name);
 
 /* Retries short writes; modifies iov. Sets *ret_written on failure too. */
 MUST_CHECK int vfs_write_all(struct vfs *v, struct vfs_file *f, struct iovec *iov, int count,

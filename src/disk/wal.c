@@ -20,6 +20,11 @@ struct wal {
     struct vfs_file *old[WAL_OPEN]; /* ended, not synced; the oldest first */
     unsigned old_count;
     struct block_writer now;
+    uint64_t inode; /* of the current segment */
+    uint64_t tail;  /* offset of its last block, or of its header */
+    struct {
+        uint64_t tail, end;
+    } seen; /* by the last wal_was_changed() */
 };
 
 /* Marks the segment as failed. */
@@ -156,6 +161,9 @@ wal_rotate(struct wal *l, struct err_detail *d)
     }
     l->error = 0;
     l->has_new_name = true;
+    l->inode = vfs_identify(l->dir->vfs, name).inode;
+    l->tail = l->seen.tail = 0;
+    l->seen.end = l->now.end;
     return ERR_OK;
 }
 
@@ -179,6 +187,7 @@ wal_append(struct wal *l, const struct iovec *entries, int count, const struct b
         return log_fail(l, error, "write", d);
     }
     l->bytes += l->now.end - from;
+    l->tail = from;
     return ERR_OK;
 }
 
@@ -200,14 +209,36 @@ wal_sync(struct wal *l, struct err_detail *d)
     return error != 0 ? log_fail(l, error, "sync", d) : ERR_OK;
 }
 
-bool
-wal_was_truncated(const struct wal *l)
+/* No header of a file or a block consists of zeros. */
+static bool
+header_is_gone(const struct wal *l, uint64_t offset)
 {
-    char head[FILE_HEAD];
+    static const char zeros[BLOCK_HEAD];
+    char head[BLOCK_HEAD];
     size_t len;
 
-    return l->error == 0 && l->dir->vfs->ops->read(l->now.file, head, sizeof head, 0, &len) == 0 &&
-           file_format(slice_of(head, len)) == 0;
+    return l->dir->vfs->ops->read(l->now.file, head, sizeof head, offset, &len) == 0 &&
+           memcmp(head, zeros, len) == 0;
+}
+
+bool
+wal_was_changed(struct wal *l)
+{
+    char name[DATADIR_NAME_MAX];
+
+    if (l->error != 0) {
+        return false;
+    }
+    datadir_name(FILE_LOG, l->now.head.number, false, name);
+    uint64_t inode = vfs_identify(l->dir->vfs, name).inode;
+    /* An older content lacks the last block that was seen, or the first one after it. */
+    bool ret = (inode != 0 && l->inode != 0 && inode != l->inode) ||
+               header_is_gone(l, l->seen.tail) ||
+               (l->seen.end < l->now.end && header_is_gone(l, l->seen.end));
+
+    l->seen.tail = l->tail;
+    l->seen.end = l->now.end;
+    return ret;
 }
 
 uint64_t

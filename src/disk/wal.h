@@ -48,8 +48,9 @@ MUST_CHECK err_t wal_rotate(struct wal *l, struct err_detail *d);
 /* Removes the current segment if it had an error, and reuses its number, so that retries do not
  * fill the disk. The caller must not need its content. */
 void wal_remove_segment(struct wal *l);
-/* True if another program has truncated the current segment, even if it has grown again. */
-bool wal_was_truncated(const struct wal *l);
+/* True if another program has replaced, emptied or overwritten the current segment since the last
+ * call, even if it has grown again. */
+bool wal_was_changed(struct wal *l);
 
 /* Number of the segment that the next block goes to. */
 uint64_t wal_segment(const struct wal *l);

@@ -120,20 +120,37 @@ def files_remember_tenants():
                     tap.ok(not damage or node.logs("it is damaged"), "damage is logged")
 
 
-def emptied_data_directory_remembers_tenants():
-    with tenants.files() as f:
-        f.users.write_text(users("root", "shop", "blog"))
-        f.change(SHOP + BLOG)
-        data = f.folder / "data"
-        with Node(0, *f.options, "--data-dir", data):
-            wait_until((data / ".logins").exists)
-            for file in list(data.iterdir()):
-                file.unlink()
-            tap.ok(wait_until((data / ".logins").exists), "the names are saved again")
-        f.change(SHOP)
-        with Node(0, *f.options, "--data-dir", data) as node:
-            tap.ok(wait_until(lambda: rights(node, "root") == ALL), "the node serves")
-            tap.is_(rights(node, "blog"), set(), "the former tenant has no rights")
+def lost_file_of_names_is_written_again():
+    def empty_folder(file):
+        for each in list(file.parent.iterdir()):
+            each.unlink()
+
+    def remake_folder(file):
+        file.parent.rename(file.parent.with_name("moved"))
+        file.parent.mkdir()
+
+    def put_back_older(file):
+        file.write_text("3shop\n")
+
+    for slip in empty_folder, remake_folder, put_back_older, os.remove:
+        with tenants.files() as f:
+            f.users.write_text(users("root", "shop", "blog"))
+            f.change(SHOP + BLOG)
+            data = f.folder / "data"
+            file = data / ".logins"
+
+            def is_saved(file=file):
+                return file.exists() and "blog" in file.read_text()
+
+            with Node(0, *f.options, "--data-dir", data):
+                wait_until(is_saved)
+                slip(file)
+                if slip is not os.remove:  # a stop right after it saves them too
+                    tap.ok(wait_until(is_saved), slip.__name__ + ": the names are saved again")
+            f.change(SHOP)
+            with Node(0, *f.options, "--data-dir", data) as node:
+                tap.ok(wait_until(lambda node=node: rights(node, "root") == ALL), "the node serves")
+                tap.is_(rights(node, "blog"), set(), "the former tenant has no rights")
 
 
 def process_without_its_cluster_grants_nothing():
@@ -207,7 +224,7 @@ def config_check_names_logins():
 if __name__ == "__main__":
     tap.run([operators_hold_where_the_setting_is_missing,
              rights_narrow_at_once_and_widen_by_agreement, former_tenant_stays_one,
-             files_remember_tenants, emptied_data_directory_remembers_tenants,
+             files_remember_tenants, lost_file_of_names_is_written_again,
              process_without_its_cluster_grants_nothing,
              removed_user_loses_connections_and_streams, tenant_leaves_connections_to_others,
              config_check_names_logins])

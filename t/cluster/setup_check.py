@@ -94,6 +94,19 @@ def failed_disk_of_another_node_is_named(home):
         tap.ok("outdated" not in node.ctl("sync-status")[1], "also that of sync-status")
 
 
+def sync_status_names_a_moved_directory(home):
+    with Cluster(2, node_id="n%d", data_dir=home + "/data%d") as c:
+        node = c.node(0)
+        facts = pathlib.Path(home, "data1", "facts")
+        poll(facts.exists)
+        facts.write_bytes(b"")
+        tap.ok(poll(facts.read_bytes), "a changed file of facts is written again")
+        os.rename(home + "/data1", home + "/moved")
+        says(node, "the files of n1 were removed or moved", "sync-status")
+        os.rename(home + "/moved", home + "/data1")
+        tap.ok(poll(lambda: "moved" not in node.ctl("sync-status")[1]), "until it is back")
+
+
 def sync_status_names_a_missing_login(home):
     pathlib.Path(home, "users").write_text("app:secret\n")
     with Server("--cluster=yes", "--cluster-port=-1", "-Y", home + "/users") as node:
@@ -128,6 +141,7 @@ if __name__ == "__main__":
     for test in (levels_get_what_they_need, wrong_prefix_and_bad_file_are_named,
                  evicted_sessions_are_named_until_they_have_room,
                  failed_disk_of_another_node_is_named, sync_status_names_a_missing_login,
+                 sync_status_names_a_moved_directory,
                  uneven_zones_and_optional_encryption_are_named,
                  gateway_that_bypasses_tenants_is_named):
         with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder:

@@ -339,6 +339,53 @@ def removed_files_are_written_again():
                         [b"1" * 1000, b"new", b"1"], "and a crash loses nothing")
 
 
+def unpack(source, target):
+    """Makes a new file, as tar and rsync do."""
+    shutil.copy2(source, target + ".part")
+    os.rename(target + ".part", target)
+
+
+def older_copies_of_files_are_not_served():
+    for restore, has_ended in (unpack, False), (shutil.copy2, False), (unpack, True), \
+            (shutil.copy, True):
+        with Folder() as folder, Folder() as backup:
+            s = start(folder, fsync="always")
+            with s.conn() as c:
+                c.set(b"changed", b"old")
+                segment, = folder.files("log.")
+                copy = shutil.copy2(segment, backup.path)
+                c.set(b"changed", b"new")
+            if has_ended:
+                crash(s)
+                s = start(folder, fsync="always")
+            restore(copy, segment)
+            tap.ok(wait_until(lambda s=s: "or changed" in s.stderr()
+                              and figure(s, "snapshots") > 0 and state(s) == "ok"),
+                   "a snapshot follows %s of %s segment"
+                   % (restore.__name__, "an ended" if has_ended else "the current"), s.stderr())
+            with s.conn() as c:
+                c.set(b"later", b"1")
+            crash(s)
+            with start(folder) as s, s.conn() as c:
+                tap.is_([c.get(b"changed"), c.get(b"later")], [b"new", b"1"],
+                        "and a crash loses nothing")
+
+
+def own_changes_and_backups_raise_no_alarm():
+    with Folder() as folder, Folder() as backup:
+        with start(folder, "--snapshot-after=64k") as s, s.conn() as c:
+            def write():
+                c.set(b"changed", os.urandom(100000))
+                return figure(s, "snapshots") >= 3
+
+            tap.ok(wait_until(write), "snapshots replace the files")
+            for command in (["cp", "-al", folder.path, backup.path],
+                            ["chmod", "-R", "g+r", folder.path]):
+                subprocess.run(command, capture_output=True, check=False)  # old files may just go
+            s.stop()  # it checks the files once more
+            tap.ok("or changed" not in s.stderr(), "the node has seen no fault", s.stderr())
+
+
 def stop_right_after_a_removal_loses_nothing():
     with Folder() as folder:
         with start(folder) as s, s.conn() as c:
@@ -405,4 +452,5 @@ if __name__ == "__main__":
              lone_nodes, small_files_are_unusable, refused, empty_directory_takes_the_first_write,
              failed_disk_refuses_writes_until_it_works, removed_files_are_written_again,
              stop_right_after_a_removal_loses_nothing, removed_directory_is_a_failed_disk,
-             copy_in_place_of_the_directory_is_not_served, daemon_keeps_a_relative_directory])
+             copy_in_place_of_the_directory_is_not_served, daemon_keeps_a_relative_directory,
+             older_copies_of_files_are_not_served, own_changes_and_backups_raise_no_alarm])

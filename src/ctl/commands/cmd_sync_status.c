@@ -72,16 +72,6 @@ member_is_down(const struct member_reply *m)
     return member_list_is_replaced(&m->member) || (!m->is_self && member_list_is_down(&m->member));
 }
 
-/* An older release does not say whether it has all its copies, so its metrics are read too.  The
- * state of the disk matters only for the restart that follows a success. */
-static const char *
-member_commands(const struct listed_member *m)
-{
-    return copies_text_parse(member_list_value(m, "partial_copies")) == COPIES_TEXT_UNKNOWN
-               ? "stats cluster,stats metrics,stats persist"
-               : "stats cluster,stats persist";
-}
-
 /* -- checking all nodes ------------------------------------------------------------------------ */
 
 /* True if only one of two nodes knows what a member asks for. */
@@ -260,7 +250,8 @@ static struct round
 round_of(struct text_client *l, const struct connector *members)
 {
     return (struct round){ .poll = { .link = l, .connector = members, .timeout = l->timeout,
-                                     .skips = member_is_down, .choose = member_commands } };
+                                     .skips = member_is_down,
+                                     .commands = "stats cluster,stats metrics,stats persist" } };
 }
 
 static void
@@ -402,6 +393,13 @@ round_warn(const struct round *r, struct json *j)
         if (slice_is(state, "failed") || slice_is(state, "behind")) {
             snprintf(text, sizeof text,
                      "the data directory of %s is outdated; a restart keeps only the keys that "
+                     "other nodes have",
+                     m->name);
+            warning_say(j, &count, text);
+        }
+        if (stat_query_number(stat_lists_find(&m->first, "stats metrics"), "file_removed") > 0) {
+            snprintf(text, sizeof text,
+                     "the files of %s were removed or moved; a restart keeps only the keys that "
                      "other nodes have",
                      m->name);
             warning_say(j, &count, text);

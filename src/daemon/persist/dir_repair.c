@@ -38,22 +38,18 @@ place_check(struct dir_repair *r, struct metrics *m)
     metric_set(m, M_FILE_REMOVED, is_lost);
 }
 
-bool
+void
 dir_repair_step(struct dir_repair *r, struct metrics *m)
 {
     struct vfs *v = r->dir->vfs;
     struct vfs_file *marker = NULL;
 
     place_check(r, m);
-    if (vfs_identify(v, DATADIR_RING).inode == 0) {
-        ring_file_renew(r->ring);
-    }
+    ring_file_check(r->ring);
     if (vfs_identify(v, "owner").inode != 0 ||
         datadir_renew_owner(v, r->dir->node, r->name, NULL)) {
-        return false;
+        return;
     }
     (void)v->ops->open(v, ".running", VFS_CREATE, &marker); /* daemon/os/run_marker.h */
     v->ops->close(marker);
-    atomic_store(&r->was_emptied, true);
-    return true;
 }

@@ -8,8 +8,6 @@
 #include "daemon/os/file_place.h"
 #include "disk/datadir.h"
 
-#include <stdatomic.h>
-
 struct metrics;
 struct ring_file;
 
@@ -19,10 +17,9 @@ struct dir_repair {
     struct ring_file *ring;
     const char *name; /* of the directory's owner */
     struct file_place place;
-    bool is_lost;             /* at the last step */
-    _Atomic bool was_emptied; /* the main thread clears it, and writes its own files again */
+    bool is_lost; /* at the last step */
 };
 
-/* Writes missing files again, and reports a lost directory in the log and in m.  Returns true if it
- * has set was_emptied.  Errors are retried at the next call. */
-bool dir_repair_step(struct dir_repair *r, struct metrics *m);
+/* Writes missing files again, and reports a lost directory in the log and in m.  Errors are retried
+ * at the next call. */
+void dir_repair_step(struct dir_repair *r, struct metrics *m);

@@ -240,7 +240,7 @@ persist_serve(struct persist *p, struct worker_threads *workers, struct err_deta
 {
     struct wal_thread_config writer = {
         .node = p->config.node, .dir = &p->dir, .ring = p->ring, .repair = &p->repair,
-        .changed = persist_on_news, .arg = p,
+        .stop = persist_on_news, .arg = p,
     };
     struct snapshot_thread_config snapshots = { .node = p->config.node, .dir = &p->dir };
     struct vote_file_config votes = { .dir = &p->dir, .saved = persist_on_votes, .arg = p };
@@ -282,12 +282,6 @@ bool
 persist_wants_stop(const struct persist *p)
 {
     return p->writer != NULL && wal_writer_wants_stop(wal_thread_writer(p->writer));
-}
-
-bool
-persist_take_emptied(struct persist *p)
-{
-    return atomic_exchange(&p->repair.was_emptied, false);
 }
 
 struct slice

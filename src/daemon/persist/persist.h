@@ -19,8 +19,8 @@ struct persist_config {
     struct node *node;    /* not owned */
     node_id      id;      /* of a cluster's node, else 0 */
     const char  *name;    /* node_id, "" if it has none; not owned */
-    /* persist_is_ready(), persist_wants_stop(), persist_take_emptied() or node->votes_saved may
-     * have changed.  Any thread. */
+    /* persist_is_ready(), persist_wants_stop() or node->votes_saved may have changed.  Any
+     * thread. */
     void       (*changed)(void *arg);
     void        *arg;
 };
@@ -49,8 +49,6 @@ uint64_t persist_last_version(const struct persist *p);
 bool persist_was_damaged(const struct persist *p);
 /* True if the node must end because of its disk (on_disk_error=stop). */
 bool persist_wants_stop(const struct persist *p);
-/* True once after another program has emptied the directory. */
-bool persist_take_emptied(struct persist *p);
 /* Get the ring entries of the last run, and set the current ones (ring_file.h).  The setter
  * allows NULL for p. */
 struct slice persist_last_ring(const struct persist *p);

@@ -54,11 +54,18 @@ ring_file_append(struct ring_file *f, struct slice more)
 }
 
 void
-ring_file_renew(struct ring_file *f)
+ring_file_check(struct ring_file *f)
 {
+    struct buf found = { 0 };
+
+    if (datadir_read_state(f->dir, DATADIR_RING, &found, NULL)) {
+        found.len = 0;
+    }
     pthread_mutex_lock(&f->lock);
-    f->changed = f->bytes.len > 0;
+    f->changed |= f->bytes.len > 0 &&
+                  !slice_eq(slice_of(found.ptr, found.len), slice_of(f->bytes.ptr, f->bytes.len));
     pthread_mutex_unlock(&f->lock);
+    buf_free(&found);
 }
 
 void
@@ -76,7 +83,9 @@ ring_file_step(struct ring_file *f)
     }
     buf_free(&unsaved);
     if (e) {
-        ring_file_renew(f);
+        pthread_mutex_lock(&f->lock);
+        f->changed = f->bytes.len > 0; /* retry later */
+        pthread_mutex_unlock(&f->lock);
     }
     if (e && !f->failed) {
         log_line(LOG_LEVEL_WARNING, "disk: %s", d.text);

@@ -18,7 +18,8 @@ void ring_file_free(struct ring_file *f);
 void ring_file_set(struct ring_file *f, struct slice saved_ring);
 /* Appends to them, if this run has set any. */
 void ring_file_append(struct ring_file *f, struct slice more);
-/* Lets the next step write the entries again. */
-void ring_file_renew(struct ring_file *f);
+/* Lets the next step write the entries again if another program has removed or changed the file.
+ * The log writer's thread. */
+void ring_file_check(struct ring_file *f);
 /* Writes the file if the entries have changed.  The log writer's thread. */
 void ring_file_step(struct ring_file *f);

@@ -1,5 +1,5 @@
 /*
- * wal_errors.c - handles a full or failing disk under the write-ahead log, and removed files.
+ * wal_errors.c - handles a full or failing disk under the write-ahead log, and lost files.
  *
  * Tested in t/unit/daemon/persist/wal_writer.c.
  */
@@ -123,37 +123,47 @@ wal_errors_end(struct wal_writer *s)
     }
 }
 
-/* Returns the last result if the directory cannot be listed. */
-static uint64_t
-segments_missing(const struct wal_writer *s)
+/* Returns false if a file of s->files is gone or has changed.  Leaves *ret alone if the directory
+ * cannot be listed. */
+static bool
+files_survey(const struct wal_writer *s, struct file_survey *ret)
 {
+    const struct file_survey *was = &s->files;
+    struct vfs *v = s->config.dir->vfs;
     struct file_list files;
 
-    if (file_list_read(s->config.dir->vfs, &files, NULL)) {
-        return s->missing;
+    if (file_list_read(v, &files, NULL)) {
+        return true;
     }
-    uint64_t missing = file_list_missing(&files, s->config.dir->next - 1);
+    ret->missing = file_list_missing(&files, s->config.dir->next - 1);
+    ret->first = file_list_base(&files);
+    ret->end = wal_segment(s->log);
+    ret->stamp = file_list_stamp(&files, v, ret->first, ret->end);
+    uint64_t stamp =
+        ret->end == was->end ? ret->stamp : file_list_stamp(&files, v, ret->first, was->end);
 
     file_list_free(&files);
-    return missing;
+    return ret->missing <= was->missing && (ret->first != was->first || stamp == was->stamp);
 }
 
 void
 wal_writer_check_files(struct wal_writer *s)
 {
-    uint64_t before = s->missing;
+    struct file_survey now = s->files;
 
     if (s->mark != MARK_CURRENT) { /* a snapshot will replace all files */
-        s->missing = 0;
+        s->files = (struct file_survey){ 0 };
         return;
     }
-    s->missing = segments_missing(s);
-    /* One listing can miss a snapshot that is being renamed, so a second one confirms it. */
-    if ((s->missing > before && (s->missing = segments_missing(s)) > before) ||
-        wal_was_truncated(s->log)) {
-        log_line(LOG_LEVEL_ERROR, "disk: files were removed from %s, or emptied; the node needs a "
-                 "new snapshot", s->config.dir->vfs->path);
-        s->missing = 0;
+    bool is_whole = files_survey(s, &now);
+
+    /* A new snapshot may have replaced the files meanwhile, so a second look confirms it. */
+    is_whole = (is_whole || files_survey(s, &now)) && !wal_was_changed(s->log);
+    s->files = is_whole ? now : (struct file_survey){ 0 };
+    if (!is_whole) {
+        log_line(LOG_LEVEL_ERROR,
+                 "disk: files were removed from %s, or changed; the node needs a new snapshot",
+                 s->config.dir->vfs->path);
         wal_errors_mark_gap(s);
     }
 }

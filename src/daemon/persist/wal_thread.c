@@ -120,13 +120,13 @@ writer_main(void *arg)
         worked = wal_writer_run(w->wal_writer, clock_now(), thread_req == THREAD_REQ_ROTATE,
                                 thread_req == THREAD_REQ_SYNC);
         if (!worked && wal_writer_wants_stop(w->wal_writer)) {
-            w->config.changed(w->config.arg);
+            w->config.stop(w->config.arg);
         }
         if (clock_now() - checked >= CHECK_EVERY || thread_req == THREAD_REQ_SYNC) {
             checked = clock_now();
             wal_writer_check_files(w->wal_writer);
-            if (w->config.repair && dir_repair_step(w->config.repair, &w->config.node->disk)) {
-                w->config.changed(w->config.arg);
+            if (w->config.repair != NULL) {
+                dir_repair_step(w->config.repair, &w->config.node->disk);
             }
         }
         ring_file_step(w->config.ring);

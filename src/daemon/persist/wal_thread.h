@@ -21,8 +21,8 @@ struct wal_thread_config {
     struct ring_file *ring; /* not owned */
     struct dir_repair *repair; /* not owned; may be NULL */
     struct slice      notes; /* see struct wal_writer_config */
-    /* wal_writer_wants_stop(), or repair->was_emptied.  Called in the writer's thread. */
-    void          (*changed)(void *arg);
+    /* wal_writer_wants_stop().  Called in the writer's thread. */
+    void          (*stop)(void *arg);
     void             *arg;
 };
 

@@ -337,7 +337,7 @@ wal_writer_new(const struct wal_writer_config *config, usec_t now, struct wal_wr
     pthread_mutex_init(&s->marking, NULL);
     s->config = *config;
     s->synced = now;
-    s->missing = UINT64_MAX;
+    s->files.missing = UINT64_MAX;
     s->flushes.flushed = FLUSHES_UNTOLD;
     s->queues = wal_buffer_queues(config->wal);
     s->queue = calloc(s->queues, sizeof *s->queue);

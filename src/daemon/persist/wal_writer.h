@@ -41,8 +41,8 @@ void wal_writer_free(struct wal_writer *s);
  * a segment for a snapshot.  Returns false on disk failure; retry after wal_writer_idle_time().
  */
 bool wal_writer_run(struct wal_writer *s, usec_t now, bool cut, bool sync);
-/* Marks the directory as incomplete if another program has removed a needed file since the last
- * call.  Make the first call right after the recovery: it accepts what is missing then. */
+/* Marks the directory as incomplete if another program has removed or changed a needed file since
+ * the last call.  Make the first call right after the recovery: it accepts what it finds. */
 void wal_writer_check_files(struct wal_writer *s);
 /* Returns the bit set of log buffers with a thread that waited for the last round. */
 uint64_t wal_writer_awaited(struct wal_writer *s);

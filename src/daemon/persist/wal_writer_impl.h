@@ -27,6 +27,13 @@ struct draft {
 /* State of the data directory's "incomplete" marker. */
 enum mark { MARK_CURRENT, MARK_BEHIND, MARK_UNSURE };
 
+/* What wal_writer_check_files() has found. */
+struct file_survey {
+    uint64_t missing;    /* segments */
+    uint64_t first, end; /* the newest snapshot, and the current segment; 0: unknown */
+    uint64_t stamp;      /* file_list_stamp() for these two */
+};
+
 struct wal_writer {
     struct wal_writer_config config;
     struct store_ctx        *ctx; /* to unpin items */
@@ -49,7 +56,7 @@ struct wal_writer {
     _Atomic bool             wants_stop;
     _Atomic uint64_t         bytes;
     _Atomic uint64_t         lacks;
-    uint64_t                 missing; /* segments, at the last wal_writer_check_files() */
+    struct file_survey       files;
     uint64_t                 covered; /* gaps closed by a snapshot */
     _Atomic enum mark        mark;    /* see marking */
     pthread_mutex_t          marking; /* protects covered and mark */

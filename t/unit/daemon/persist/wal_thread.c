@@ -50,7 +50,7 @@ static void
 begin(const char *fsync)
 {
     const char *const options[] = { fsync, "on_disk_error=readonly", NULL };
-    struct wal_thread_config config = { .dir = &dir, .changed = on_stop };
+    struct wal_thread_config config = { .dir = &dir, .stop = on_stop };
     struct err_detail d = { "" };
 
     drive_node_init_log(&n, options, true);
