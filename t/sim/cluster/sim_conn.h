@@ -2,6 +2,7 @@
  * sim_conn.h - drives the connections of a simulated host. Internal to sim_host.h.
  */
 #pragma once
+#include "membership/last_run.h"
 #include "sim_host.h"
 
 enum conn_kind {
@@ -85,6 +86,24 @@ void loop_wake_at(struct loop *l, usec_t at);
 void host_accept(void *arg, struct tcp_end *end, int port);
 /* Schedules the next loop iteration. */
 void loop_hurry(struct loop *l);
+/* Free the views that no worker uses any more; all earlier views; unread datagrams. */
+void host_drop_views(struct host *h);
+void host_free_views(struct host *h);
+void host_drop_packets(struct host *h);
+
+/* host_life.c.  The callbacks of the host's timers. */
+void host_on_upkeep(void *arg);
+void host_on_left(void *arg);
+void host_on_votes_synced(void *arg);
+/* Begin to save what membership has put out. */
+void host_save_votes(struct host *h, struct slice votes, uint64_t number);
+void host_save_ring(struct host *h, struct slice ring);
+/* Returns what the start has read from the files.  Valid until the host saves one of them. */
+struct last_run_files host_last_run(struct host *h);
+
+/* host_membership.c.  Starts gossip; or publishes a view that never changes. */
+void host_start_control(struct host *h);
+void host_fix_view(struct host *h);
 /* Carries out the actions that membership requests. */
 void host_obey(struct host *h, const struct membership_out *out);
 /* Traces one of its events; see host_events.c. */

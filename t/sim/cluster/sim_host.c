@@ -23,12 +23,7 @@
 #include <string.h>
 
 #define PACKETS_MAX   200 /* datagrams that the kernel buffers */
-#define LEAVE_TIME    (300 * USEC_PER_MSEC)
-#define DISK_EVERY (USEC_PER_SEC / 2) /* a crash loses the changes since the last snapshot */
-#define UPKEEP_EVERY  (1 * USEC_PER_SEC)
-#define TICK_BUDGET 1000u /* items, buckets */
 #define WAKE_MAX      (1 * USEC_PER_SEC)
-#define SYNCS_MAX     16u
 #define DRIFT_TIME    (100 * USEC_PER_SEC) /* keeps two clocks within max_clock_ahead */
 
 struct host_packet {
@@ -391,7 +386,7 @@ loop_on_turn(void *arg)
 /* -- membership -------------------------------------------------------------------------------- */
 
 /* Frees the views that no worker uses any more. */
-static void
+void
 host_drop_views(struct host *h)
 {
     struct view_old **at = &h->old_views;
@@ -412,6 +407,18 @@ host_drop_views(struct host *h)
         } else {
             at = &o->next;
         }
+    }
+}
+
+void
+host_free_views(struct host *h)
+{
+    while (h->old_views) {
+        struct view_old *o = h->old_views;
+
+        h->old_views = o->next;
+        view_free(o->view);
+        free(o);
     }
 }
 
@@ -450,74 +457,6 @@ host_adopt(struct host *h, struct view *v)
               v->copies ? ", resyncs" : "", v->quorum.is_agreed ? ", agreed" : "");
     if (other_ring) {
         h->ops->ring(h->ops->arg, h);
-    }
-}
-
-/* A sync takes up to 5 ms. Now and then the disk is busy, and rarely it hangs. */
-static usec_t
-host_sync_time(struct host *h)
-{
-    uint64_t kind = h->disk_is_busy ? rng_below(&h->rng, 100) : UINT64_MAX;
-    uint64_t msec = kind == 0 ? 4000 : kind < 10 ? 200 : 5;
-
-    return 1 + (usec_t)rng_below(&h->rng, msec * USEC_PER_MSEC);
-}
-
-void
-host_obey(struct host *h, const struct membership_out *out)
-{
-    struct loop *main = &h->loop[0];
-    struct addr sync[SYNCS_MAX];
-    size_t syncs = out->sync_count < SYNCS_MAX ? out->sync_count : SYNCS_MAX;
-
-    if (out->keys) {
-        h->keys = *out->keys;
-    }
-    if (out->votes.len > 0) {
-        disk_votes_begin(&h->disk, out->votes, out->votes_number);
-        timer_hasten(h->world, &h->votes_synced, h->world->now + host_sync_time(h));
-    }
-    /* Copy first: connecting calls into membership, which invalidates *out. */
-    for (size_t i = 0; i < syncs; i++) {
-        sync[i] = out->sync[i];
-    }
-    for (size_t i = 0; i < out->send_count; i++) {
-        sim_network_datagram(h->paths, h->index, site_of(&out->send[i].addr), out->send[i].bytes);
-    }
-    for (size_t i = 0; i < out->note_count; i++) {
-        host_take_note(h, &out->note[i]);
-    }
-    for (size_t i = 0; i < out->tcp_count; i++) {
-        unsigned site = site_of(&out->tcp[i].addr);
-
-        if (site < h->paths->count) {
-            conn_call(h, main, CONN_PROBE, site)->id = out->tcp[i].id;
-        }
-    }
-    if (out->view && out->view->ring_ops > 0 && !membership_keeps_saved_ring(h->control)) {
-        h->disk.facts.len = 0;
-        sim_need(!h->has_disk || membership_write_ring(h->control, &h->disk.facts));
-        host_flash_note_ring(h);
-    }
-    if (out->view) {
-        host_adopt(h, out->view);
-    }
-    if (h->leaving && membership_has_left(h->control) && h->leave.place == 0) {
-        timer_set(h->world, &h->leave, h->world->now + LEAVE_TIME);
-    }
-    if (!h->is_up && membership_phase(h->control) != PHASE_JOINING) {
-        sim_trace(h->world, "node %u: is up", h->index);
-        h->is_up = true;
-        h->up_at = h->world->now;
-    }
-    host_wake_at(h, out->wake_at);
-    for (size_t i = 0; i < syncs; i++) {
-        unsigned site = site_of(&sync[i]);
-
-        if (site < h->paths->count && site != h->index) {
-            sim_trace(h->world, "node %u: exchanges its state with %u", h->index, site);
-            conn_call(h, main, CONN_SYNC_CALL, site);
-        }
     }
 }
 
@@ -561,60 +500,6 @@ host_accept(void *arg, struct tcp_end *end, int port)
 }
 
 /* -- life cycle -------------------------------------------------------------------------------- */
-
-static void
-host_on_upkeep(void *arg)
-{
-    struct host *h = arg;
-    const struct view *v = atomic_load(&h->node->view);
-    usec_t next = 1 + (usec_t)rng_below(&h->rng, UPKEEP_EVERY);
-
-    if (h->stopped == 0) {
-        store_turn(h->upkeep_ctx, host_now(h));
-        (void)store_tick(h->upkeep_ctx, 1000);
-        if (h->compresses) {
-            (void)store_compress(h->upkeep_ctx, TICK_BUDGET);
-            next = next / 5 + 1;
-        }
-        if (h->has_disk && h->world->now >= h->disk_next) {
-            h->disk_next = h->world->now + (h->disk_every != 0 ? h->disk_every : DISK_EVERY);
-            disk_write(&h->disk, h->upkeep_ctx, host_now(h));
-            h->ops->saved(h->ops->arg, h);
-        }
-        if (v) {
-            atomic_store(&h->node->maintenance_seen, v->number);
-            if (ownership_cleanup(h->node, v, h->upkeep_ctx, &h->strays, TICK_BUDGET)) {
-                next = 100;
-            }
-            if (h->control) {
-                loop_hurry(&h->loop[0]);
-            }
-        }
-        host_drop_views(h);
-    }
-    timer_set(h->world, &h->maintenance, h->world->now + next);
-}
-
-static void
-host_on_left(void *arg)
-{
-    struct host *h = arg;
-
-    sim_trace(h->world, "node %u: has left", h->index);
-    h->disk_is_whole = h->has_disk;
-    h->has_left = true;
-    host_crash(h, false);
-    h->disk_is_whole = false;
-}
-
-static void
-host_on_votes_synced(void *arg)
-{
-    struct host *h = arg;
-
-    atomic_store(&h->node->votes_saved, disk_votes_sync(&h->disk));
-    loop_hurry(&h->loop[0]);
-}
 
 static void
 process_init(struct host *h, struct sim_clock *w, struct sim_network *p, unsigned index,
@@ -663,202 +548,7 @@ host_init_gateway(struct host *h, const struct host *beside, unsigned number,
     h->keys = beside->keys;
 }
 
-static void
-host_set(struct host *h, const char *name, const char *value)
-{
-    struct err_detail d = { "" };
-
-    if (settings_set(&h->settings, name, value, &d) != ERR_OK) {
-        sim_fail(h->world, "setting %s: %s", name, d.text);
-    }
-}
-
-static void
-host_settings(struct host *h)
-{
-    char name[64];
-
-    settings_defaults(&h->settings);
-    for (const char *const *o = h->options; o && *o; o++) {
-        const char *value = strchr(*o, '=');
-
-        assert(value && value - *o < (long)sizeof name);
-        memcpy(name, *o, (size_t)(value - *o));
-        name[value - *o] = '\0';
-        host_set(h, name, value + 1);
-    }
-    sim_need(h->pools == NULL || !settings_set_pools(&h->settings, h->pools, NULL));
-    host_name(h->index, name);
-    host_set(h, "node_id", name);
-    snprintf(name, sizeof name, "%u", h->worker_count);
-    host_set(h, "threads", name);
-    snprintf(name, sizeof name, "%u", h->weight);
-    host_set(h, "weight", name);
-}
-
-/* A view that never changes, instead of gossip. */
-static void
-host_fix_view(struct host *h)
-{
-    struct view_node node[SITES_MAX];
-    struct ring_entries *ops = ring_entries_new();
-
-    sim_need(ops);
-    memset(node, 0, sizeof node);
-    for (unsigned i = 0; i < h->fixed; i++) {
-        struct member_info *m = &node[i].info;
-        struct ring_entry op = { .kind = RING_ENTRY_MEMBER,
-                                 .node = host_id(i),
-                                 .stamp = HOST_START,
-                                 .proposer = host_id(i),
-                                 .client_port = HOST_PORT_CLIENT,
-                                 .weight = 1 };
-
-        *m = (struct member_info){ .id = host_id(i),
-                                   .incarnation = 1,
-                                   .addr = site_addr(i),
-                                   .client_port = HOST_PORT_CLIENT,
-                                   .weight = 1,
-                                   .workers = 1,
-                                   .phase = PHASE_UP,
-                                   .version_min = 1,
-                                   .version_max = 1 };
-        snprintf(m->host, sizeof m->host, "10.0.0.%u", i + 1);
-        memcpy(op.host, m->host, sizeof op.host);
-        (void)ring_entries_merge(ops, &op);
-    }
-    host_adopt(h, view_new(1, host_id(h->index), node, h->fixed, ops));
-    ring_entries_free(ops);
-}
-
-static void
-host_start_control(struct host *h)
-{
-    struct addr seed[SITES_MAX];
-    struct membership_out out = { 0 };
-    const struct buf *former = &h->disk.facts;
-    bool is_old =
-        h->protocol != 0 && (h->is_always_old || rng_below(&h->rng, h->runs == 1 ? 3 : 6) == 0);
-    bool saves_votes = h->has_disk && !(is_old && h->may_be_old);
-    struct membership_config config = {
-        .settings = &h->settings,
-        .metrics = &h->node->shared,
-        .heartbeat = &h->node->heartbeat,
-        /* for its lease and its settings */
-        .node = write_level_uses_quorum(&h->settings) || h->changes_settings ? h->node : NULL,
-        .seed = h->world->seed * 64 + h->index + (uint64_t)h->runs * 4096,
-        .keys = h->keys.count > 0 ? &h->keys : NULL,
-        .self = { .id = host_id(h->index),
-                  .nonce = host_nonce(h),
-                  .addr = site_addr(h->index),
-                  .client_port = HOST_PORT_CLIENT,
-                  .workers = (uint16_t)h->worker_count },
-    };
-
-    snprintf(config.self.host, sizeof config.self.host, "10.0.0.%u", h->index + 1);
-    if (saves_votes) { /* its voter_run follows these */
-        config.self.features = CLUSTER_NAMED;
-        strcpy(config.self.release, "0.2.0");
-    }
-    h->control = membership_new(&config, host_now(h));
-    sim_need(h->control);
-    if (is_old && h->may_be_old) {
-        old_release_drop_votes(h->control);
-    }
-    if (is_old) {
-        sim_trace(h->world, "node %u: announces protocol level %u", h->index, h->protocol);
-        old_release_act(h->control, h->protocol, host_now(h));
-    }
-    struct last_run_files files = {
-        .disk = { .until = h->disk.until,
-                  .ring = slice_of(former->ptr, h->disk.until > 0 ? former->len : 0) },
-        .flash = host_flash_last_run(h),
-        .saves_votes = saves_votes,
-        .votes = slice_of(h->disk.votes.ptr, h->disk.votes.len),
-    };
-
-    (void)membership_resume(h->control, &files, host_now(h));
-    membership_tick(h->control, host_now(h), &out);
-    host_obey(h, &out);
-    for (unsigned i = 0; i < h->seeds; i++) {
-        seed[i] = site_addr(i);
-    }
-    out = (struct membership_out){ 0 };
-    membership_seeds(h->control, seed, h->seeds, host_now(h), &out);
-    host_obey(h, &out);
-}
-
-static void
-host_node_free(struct host *h)
-{
-    host_flash_stop(h);
-    node_free(h->node);
-    h->node = NULL;
-    host_flash_close(h);
-}
-
-static void
-host_node_new(struct host *h)
-{
-    static const struct process_info facts = { .event_library = "none" };
-    struct err_detail d = { "" };
-
-    while ((h->node = node_new(&h->settings, &facts, host_now(h), &d)) != NULL) {
-        if (host_flash_open(h)) {
-            return;
-        }
-        host_node_free(h);
-    }
-    sim_fail(h->world, "node %u: %s", h->index, d.text);
-}
-
 void
-host_start(struct host *h)
-{
-    assert(!h->running);
-    h->runs++;
-    h->offset = (usec_t)rng_below(&h->rng, 2 * (uint64_t)h->offset_max + 1) - h->offset_max;
-    h->offset += h->offset_base;
-    h->running = true;
-    h->leaving = h->has_left = false;
-    h->able_at = h->up_at = h->started_at = h->world->now;
-    h->view_number = 0;
-    h->work = (struct membership_progress){ 0 };
-    h->is_up = h->has_served = false;
-    h->strays = (struct ownership_cursor){ 0 };
-    h->ring_digest = 0;
-    host_settings(h);
-    host_node_new(h);
-    for (unsigned i = 0; i < h->worker_count; i++) {
-        h->loop[1 + i].worker = node_add_worker(h->node);
-        sim_need(h->loop[1 + i].worker);
-        worker_turn(h->loop[1 + i].worker, host_now(h));
-    }
-    h->upkeep_ctx = store_ctx_new(h->node->store, &h->node->maintenance);
-    sim_need(h->upkeep_ctx);
-    store_turn(h->upkeep_ctx, host_now(h));
-    if (h->flash) {
-        h->ops->loaded(h->ops->arg, h);
-    }
-    disk_read(&h->disk, h->upkeep_ctx);
-    store_date_loaded(h->upkeep_ctx);
-    h->ops->started(h->ops->arg, h);
-    timer_set(h->world, &h->maintenance, h->world->now + UPKEEP_EVERY);
-    if (h->weight == 0) {
-        sim_gateway_start(h);
-        return;
-    }
-    h->paths->site[h->index].powered = true;
-    h->paths->site[h->index].listening = true;
-    sim_trace(h->world, "node %u: starts", h->index);
-    if (h->fixed > 0) {
-        host_fix_view(h);
-    } else if (h->settings.cluster.join[0] || h->settings.cluster.cluster) {
-        host_start_control(h);
-    }
-}
-
-static void
 host_drop_packets(struct host *h)
 {
     for (struct host_packet *p; (p = h->packets) != NULL;) {
@@ -867,93 +557,6 @@ host_drop_packets(struct host *h)
     }
     h->packets_last = &h->packets;
     h->packet_count = 0;
-}
-
-static void
-host_drop_conns(struct host *h, bool silent)
-{
-    while (h->conns) {
-        if (silent) {
-            tcp_mute(h->conns->tcp);
-        }
-        conn_free(h->conns, true);
-    }
-}
-
-void
-host_crash(struct host *h, bool silent)
-{
-    struct view *view;
-
-    if (!h->running) {
-        return;
-    }
-    sim_trace(h->world, "%s %u: ends%s", h->gateway ? "gateway at" : "node", h->index,
-              silent ? " without power" : "");
-    if (h->disk_is_whole) {
-        disk_write(&h->disk, h->upkeep_ctx, host_now(h));
-        h->ops->saved(h->ops->arg, h);
-        sim_need(!h->control || h->disk.facts.len == 0 ||
-                 membership_write_clean_stop(h->control, &h->disk.facts));
-    }
-    host_flash_end(h, h->has_left ? HOST_STOPS : silent ? HOST_LOSES_POWER : HOST_IS_KILLED);
-    h->ops->end(h->ops->arg, h, h->has_left);
-    h->running = false;
-    if (!h->gateway) {
-        h->paths->site[h->index].listening = false;
-        h->paths->site[h->index].powered = !silent;
-    }
-    host_drop_conns(h, silent);
-    for (unsigned i = 0; i < 1 + HOST_WORKERS_MAX; i++) {
-        timer_stop(h->world, &h->loop[i].turn);
-        timer_stop(h->world, &h->loop[i].wake);
-        h->loop[i].worker = NULL;
-    }
-    timer_stop(h->world, &h->maintenance);
-    timer_stop(h->world, &h->leave);
-    timer_stop(h->world, &h->votes_synced);
-    host_drop_packets(h);
-    membership_free(h->control);
-    h->control = NULL;
-    gateway_free(h->gateway);
-    h->gateway = NULL;
-    view = atomic_load(&h->node->view);
-    store_ctx_free(h->upkeep_ctx);
-    host_node_free(h);
-    view_free(view);
-    while (h->old_views) {
-        struct view_old *o = h->old_views;
-
-        h->old_views = o->next;
-        view_free(o->view);
-        free(o);
-    }
-}
-
-void
-host_leave(struct host *h, bool for_good)
-{
-    struct membership_out out = { 0 };
-
-    if (h->running && !h->settings.cluster.join[0]) {
-        timer_hasten(h->world, &h->leave, h->world->now); /* a standalone node ends at once */
-    }
-    if (!h->running || !h->control || h->leaving) {
-        return;
-    }
-    sim_trace(h->world, "node %u: leaves", h->index);
-    h->leaving = true;
-    h->leaving_at = h->world->now;
-    membership_leave(h->control, for_good, host_now(h), &out);
-    host_obey(h, &out);
-}
-
-void
-host_fini(struct host *h)
-{
-    host_crash(h, false);
-    disk_fini(&h->disk);
-    host_flash_free(h);
 }
 
 /* -- faults and statistics --------------------------------------------------------------------- */
