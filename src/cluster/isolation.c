@@ -209,3 +209,22 @@ isolation_lacks_seeds(const struct view *v)
     }
     return false;
 }
+
+enum isolation_removal
+isolation_judge_removal(const struct view *v, bool has_waited)
+{
+    bool is_isolated = isolation_holds(v);
+
+    if (v->is_gateway || (!is_isolated && !has_waited)) {
+        return REMOVAL_RUNS;
+    }
+    for (uint16_t i = 0; i < v->count; i++) {
+        if (i != v->self && v->node[i].state < MEMBER_DEAD) {
+            return REMOVAL_IS_REFUSED;
+        }
+    }
+    if (!is_isolated) {
+        return REMOVAL_RUNS;
+    }
+    return v->node[v->self].info.search == SEARCH_MAJORITY ? REMOVAL_WAITS : REMOVAL_IS_REFUSED;
+}

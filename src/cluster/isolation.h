@@ -49,3 +49,14 @@ bool isolation_holds(const struct view *v);
 /* True if this node is isolated because it or a live peer has reached too few seeds, and not only
  * for a short wait. The real cluster may then be granting the same locks. */
 bool isolation_lacks_seeds(const struct view *v);
+
+enum isolation_removal { REMOVAL_RUNS, REMOVAL_WAITS, REMOVAL_IS_REFUSED };
+
+/*
+ * Judges a flush or a deletion by prefix. Invariant: one that an isolated node has received never
+ * runs on another node. So it is refused, except by a node that needs no other one and is alone.
+ * There it waits for the end of the isolation, and runs if the node is still alone then.
+ *
+ * has_waited: an earlier call for this command has returned REMOVAL_WAITS.
+ */
+enum isolation_removal isolation_judge_removal(const struct view *v, bool has_waited);

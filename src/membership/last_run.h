@@ -15,7 +15,7 @@ struct membership;
 /* Zeroed: the node has no such file. */
 struct last_run {
     usec_t until;      /* time of day up to which it had all writes; 0: the file has no records */
-    struct slice ring; /* the last output of membership_write_ring(); may be empty */
+    struct slice ring; /* the last membership_out.ring; may be empty */
     bool is_damaged;   /* some records are missing */
 };
 

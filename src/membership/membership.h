@@ -2,7 +2,8 @@
  * membership.h - manages cluster membership: runs SWIM, maintains the ring, and builds views.
  *
  * Uses no socket or clock. The driver (daemon/cluster/cluster_io, or the simulator) passes in
- * datagrams, push/pull states and the time, and carries out struct membership_out.
+ * datagrams, push/pull states and the time, and carries out struct membership_out. It decides
+ * nothing about the cluster, so that the simulator runs what the daemon runs.
  *
  * All calls: the main thread.
  */
@@ -29,6 +30,8 @@ struct membership_config {
     uint64_t               seed;
     struct node           *node;     /* for its clock; pointer is stored. NULL: no skew detection */
     struct heartbeat      *heartbeat; /* the node's; pointer is stored. NULL is allowed */
+    bool had_peers;    /* its cluster port had connections within a minute before this start */
+    bool skips_search; /* it is never isolated; only for tests and models of the other parts */
 };
 
 /* Returns NULL if out of memory. Free with membership_free(). */
@@ -123,7 +126,7 @@ struct membership_out {
     const struct membership_datagram *send;
     size_t                            send_count;
     /* push/pull with these: send membership_write_state(), pass the reply to
-     * membership_on_state() */
+     * membership_on_state(), and report membership_call_ended() */
     const struct addr                *sync;
     size_t                            sync_count;
     const struct swim_tcp            *tcp;  /* probe these by TCP: membership_probe_answered(),
@@ -135,6 +138,8 @@ struct membership_out {
     const struct keyring             *keys; /* a new key ring to save, or NULL */
     struct slice                      votes; /* to save, unless empty; then report this number */
     uint64_t                          votes_number;
+    struct slice                      ring;  /* to save, unless empty; before publishing the view */
+    bool                              exits; /* the stop is over, and the process may end */
     usec_t                            wake_at;
 };
 
@@ -143,7 +148,7 @@ struct membership_out {
  * first membership_tick().
  *
  * until: approximate time of day up to which that run received all writes; not 0.
- * saved_ring: the last output of membership_write_ring() in that run, or empty.
+ * saved_ring: the last membership_out.ring of that run, or empty.
  */
 void membership_has_data(struct membership *c, usec_t until, struct slice saved_ring, usec_t now);
 /* In place of that, for the records of a memory file; see membership_memfile.h. */
@@ -214,11 +219,18 @@ void membership_seeds_add(struct membership *c, const struct addr *addr, size_t 
 /* Replaces the address and host that this node announces.  Call only while it is alone. */
 void membership_set_address(struct membership *c, const struct member_info *self, usec_t now,
                             struct membership_out *out);
-/* Announces this enum member_search, and settings_guards(), if one of them is new. */
-void membership_set_search(struct membership *c, uint8_t search, usec_t now,
-                           struct membership_out *out);
-/* A call has reached this process itself, so it is a seed under another address. */
-void membership_seed_is_self(struct membership *c);
+/* Counts the names and files of that setting whose last lookup has failed, or whose first has not
+ * ended. Returns true if that is news; the next call with an output acts on it. */
+bool membership_seeds_unresolved(struct membership *c, unsigned count);
+/* Reports which node has answered a push/pull of this one; 0: none. It may be this process itself.
+ * The next call with an output acts on it. */
+void membership_call_ended(struct membership *c, const struct addr *called, node_id id);
+/* Call after a live setting of this process has changed. */
+void membership_follow_settings(struct membership *c, usec_t now, struct membership_out *out);
+/* True if another member has been alive in this run, and so knows this node's address. */
+bool membership_has_met(const struct membership *c);
+/* True if only the calls of other members would bring this node back after a restart. */
+bool membership_depends_on_calls(const struct membership *c);
 /* True if this node has started a cluster for want of an answer from its seeds, is not one of them,
  * and has always been alone in it. The seeds probably have another cluster. */
 bool membership_is_provisional(const struct membership *c);
@@ -227,7 +239,7 @@ bool membership_is_provisional(const struct membership *c);
 void membership_join(struct membership *c, const struct addr *addr, size_t count,
                      usec_t now, struct membership_out *out);
 /*
- * Begins the shutdown. Keep driving until membership_has_left(), and for a few gossip rounds more.
+ * Begins the shutdown. Keep driving until membership_out.exits. The last live node exits at once.
  *
  * With for_good, or if leave_on_stop requires it, the node leaves the ring once the others have
  * copied its data, within drain_timeout. Otherwise it stays in the ring, and replicas take over at
@@ -273,8 +285,7 @@ void membership_report_progress(struct membership *c, const struct membership_pr
 /* True while the saved ring of the last run has to stay: this node has not joined, or that ring
  * tells which of its records it has yet to drop. */
 bool membership_keeps_saved_ring(const struct membership *c);
-/* Appends the ring for the data directory. Save it before any worker uses a view with another
- * ring_digest, degraded_at, split_at or agreed ring. Returns false if out of memory. */
+/* Appends what membership_out.ring would be now. Returns false if out of memory. */
 MUST_CHECK bool membership_write_ring(struct membership *c, struct buf *out);
 /* Appends what has to follow that ring if the node has ended, and its next run will have all its
  * records. Returns false if out of memory. */
@@ -298,6 +309,8 @@ void membership_keys_saved(struct membership *c, bool saved);
 struct view *membership_first_view(struct membership *c);
 /* Returns the latest view; never NULL. */
 const struct view *membership_view(const struct membership *c);
+/* True once this node has joined, so that the driver may let clients in. */
+bool membership_is_up(const struct membership *c);
 /* Returns this node's phase. It cannot serve while JOINING. UP after membership_has_left() means
  * that the whole cluster stopped. */
 enum member_phase membership_phase(const struct membership *c);

@@ -47,6 +47,7 @@ struct one {
     bool                compared; /* it had to compare its copies */
     bool                rejoined; /* it has copied its keys before it served them */
     bool                is_old;   /* its next run acts as release 0.1.0 */
+    bool                searches; /* its next run starts isolated, as the daemon does */
     bool                has_disk; /* it has its records in its next run, */
     bool                has_memfile; /* or it has them in a memory file, */
     struct buf          facts;    /* ... with these */
@@ -379,6 +380,7 @@ start(int i)
     }
     config.self = n->self;
     config.node = n->node;
+    config.skips_search = !n->searches;
     config.seed = rng_next(&world.rng);
     n->control = membership_new(&config, world.now);
     cr_assert(n->control != NULL);

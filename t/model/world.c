@@ -338,7 +338,7 @@ node_start(struct world *w, int i, bool alone)
     struct member_info self = { .id = MODEL_ID + (unsigned)i, .nonce = ++n->run, .addr = addr_of(i),
                                 .client_port = 1, .workers = (uint16_t)model.workers };
     struct membership_config config = { .settings = &settings[alone], .metrics = &metrics,
-                                        .self = self, .seed = 1 };
+                                        .self = self, .seed = 1, .skips_search = true };
     struct membership *c;
 
     assert(!n->runs);

@@ -235,7 +235,6 @@ node_init(struct trial *t, unsigned i, bool has_disk)
     h->options = option;
     h->seeds = t->count;
     h->weight = 1;
-    h->changes_settings = true; /* a witness takes those of the nodes */
     h->has_disk = has_disk && zone[i] < 'w';
     snprintf(t->zone[i], sizeof t->zone[i], "zone=%c", zone[i]);
     *option++ = t->zone[i];

@@ -1,5 +1,4 @@
 #include "daemon/cluster/cluster_io.h"
-#include "base/hash.h"
 #include "base/log.h"
 #include "cluster/view.h"
 #include "daemon/client/worker_threads.h"
@@ -17,8 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define GOSSIP_LOG_EVERY  (10 * USEC_PER_SEC)
-#define GOSSIP_LEAVE_WAIT (300 * USEC_PER_MSEC)
+#define GOSSIP_LOG_EVERY (10 * USEC_PER_SEC)
 
 usec_t
 cluster_io_scale(const struct cluster_io *g, usec_t lan)
@@ -39,8 +37,8 @@ seed_port_warn(const struct cluster_io *g)
 {
     uint16_t port = (uint16_t)g->places.port;
 
-    if (g->settings->cluster.cluster_port >= 0 && port != CLUSTER_IO_PORT_DEFAULT && !g->has_met &&
-        g->seeds != NULL && seeds_have_port(g->seeds, port) &&
+    if (g->settings->cluster.cluster_port >= 0 && port != CLUSTER_IO_PORT_DEFAULT &&
+        !membership_has_met(g->membership) && g->seeds != NULL && seeds_have_port(g->seeds, port) &&
         membership_is_provisional(g->membership)) {
         log_line(LOG_LEVEL_WARNING, "cluster: seeds without a port are called on this node's "
                  "cluster port, %u; write HOST:%d in join if they use the default", port,
@@ -81,25 +79,10 @@ wake_at(struct cluster_io *g, usec_t at)
     loop_set_timer(g->config.loop, &g->wake, in > USEC_PER_MSEC ? in : USEC_PER_MSEC);
 }
 
-/* Passes changed ring entries on to be persisted. */
-static void
-ring_report(struct cluster_io *g, const struct view *v)
+void
+cluster_io_hurry(struct cluster_io *g)
 {
-    struct buf saved_ring = { 0 }, members = { 0 };
-    bool ok = cluster_io_remember(g, v, &members);
-    uint64_t digest = v->ring_digest + (uint64_t)v->degraded_at + (uint64_t)v->split_at +
-                      v->quorum.ring.founded + v->quorum.ring.epoch +
-                      (uint64_t)v->quorum.complete_until + v->is_foreign +
-                      2 * (uint64_t)view_owes_repair(v) + hash_bytes(members.ptr, members.len);
-
-    if (ok && !membership_keeps_saved_ring(g->membership) && v->ring_ops > 0 &&
-        digest != g->ring_reported && membership_write_ring(g->membership, &saved_ring) &&
-        buf_add(&saved_ring, members.ptr, members.len)) {
-        g->ring_reported = digest;
-        g->config.saved_ring(g->config.arg, slice_of(saved_ring.ptr, saved_ring.len));
-    }
-    buf_free(&saved_ring);
-    buf_free(&members);
+    wake_at(g, 0);
 }
 
 static void
@@ -128,20 +111,39 @@ event_report(struct cluster_io *g, const struct membership_event *e)
     }
 }
 
-/* Makes a witness require logins if a node does.  Dead nodes count if no live one tells. */
+/* Shows what membership has found out about the seeds and guards. */
 static void
-witness_follow_guards(struct cluster_io *g, const struct view *v)
+findings_follow(struct cluster_io *g)
 {
-    unsigned of[2] = { 0 }, unknown = 0;
+    struct node *n = g->config.node;
+    unsigned guards = atomic_load(&n->cluster_guards);
 
-    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        of[n->state < MEMBER_DEAD] |= n->info.weight > 0 ? n->info.guards : 0;
-        unknown |= n->state < MEMBER_DEAD && n->info.weight > 0 ? ~n->info.guards & GUARD_KNOWN : 0;
-    }
-    unsigned guards = (of[1] != 0 ? of[1] : of[0] != 0 ? of[0] : GUARD_LOGIN) & ~unknown;
-
-    if (atomic_exchange(&g->config.node->cluster_guards, guards) != guards) {
+    if (g->guards != guards) {
+        g->guards = guards;
         worker_threads_follow_settings(g->workers); /* closes connections without a login */
+    }
+    n->config.has_unsaved_seeds = g->added != NULL && atomic_load(&n->seeds) != JOIN_OK &&
+                                  membership_view(g->membership)->count > 1;
+    own_findings_set(n, FINDING_no_other_seed, membership_depends_on_calls(g->membership));
+    if (g->was_behind) {
+        own_findings_set(n, FINDING_behind, membership_is_behind(g->membership));
+    }
+}
+
+static void
+stop_follow(struct cluster_io *g, bool exits)
+{
+    if (!g->has_left && membership_has_left(g->membership)) {
+        g->has_left = true;
+        if (!exits && membership_phase(g->membership) == PHASE_UP) {
+            log_line(LOG_LEVEL_INFO, "cluster: all nodes are stopping, no failover; they resume "
+                     "with their data when all are back");
+        }
+    }
+    if (exits && !g->has_exited) {
+        g->has_exited = true;
+        sync_log_stop(g->config.node, membership_view(g->membership));
+        g->config.left(g->config.arg);
     }
 }
 
@@ -154,11 +156,10 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
     if (out->votes.len > 0) {
         g->config.saved_votes(g->config.arg, out->votes, out->votes_number);
     }
+    if (out->ring.len > 0) {
+        g->config.saved_ring(g->config.arg, out->ring);
+    }
     if (out->view != NULL) {
-        if (g->settings->cluster.witness) {
-            witness_follow_guards(g, out->view);
-        }
-        ring_report(g, out->view);
         view_reclaim_publish(&g->views, out->view);
         worker_threads_wake(g->workers, UINT64_MAX >> (64 - g->config.node->worker_count));
         g->config.changed(g->config.arg);
@@ -182,20 +183,9 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
     }
     cluster_log_dead_members(&g->dead, membership_view(g->membership), g->config.loop->now);
     wake_at(g, out->wake_at);
-    if (g->leaves && !g->has_left && membership_has_left(g->membership)) {
-        g->has_left = true; /* gossip a few more rounds to spread the news */
-        if (membership_phase(g->membership) == PHASE_UP) {
-            log_line(LOG_LEVEL_INFO, "cluster: all nodes are stopping, no failover; they resume "
-                     "with their data when all are back");
-        }
-        loop_set_timer(g->config.loop, &g->leaving, cluster_io_scale(g, GOSSIP_LEAVE_WAIT));
-    }
-    /* A witness waits for a cluster without limit, and its start must not. */
-    if (g->was_behind) {
-        own_findings_set(g->config.node, FINDING_behind, membership_is_behind(g->membership));
-    }
-    if (!g->is_up &&
-        (membership_phase(g->membership) != PHASE_JOINING || g->settings->cluster.witness)) {
+    stop_follow(g, out->exits);
+    findings_follow(g);
+    if (!g->is_up && membership_is_up(g->membership)) {
         g->is_up = true;
         g->config.up(g->config.arg);
         alone_log(g);
@@ -277,23 +267,6 @@ static const struct cluster_sockets_ops gossip_sockets = {
 
 /* -- public interface -------------------------------------------------------------------------- */
 
-static void
-stop_end(struct cluster_io *g)
-{
-    sync_log_stop(g->config.node, membership_view(g->membership));
-    g->config.left(g->config.arg);
-}
-
-static void
-gossip_on_left(struct ev_loop *ev, struct ev_timer *w, int events)
-{
-    struct cluster_io *g = w->data;
-
-    (void)ev;
-    (void)events;
-    stop_end(g);
-}
-
 node_id
 cluster_io_id(const struct cluster_io *g)
 {
@@ -318,7 +291,6 @@ introduce(struct cluster_io *g, struct err_detail *d)
     };
     err_t e = local_member_make(&config, &g->self, d);
 
-    g->self.search = g->seeds != NULL ? SEARCH_MINORITY : SEARCH_MAJORITY;
     (void)cluster_sockets_advertise(&g->places, &g->self.addr); /* host may be a NAT's address */
     g->conns.self = (struct peer_hello){
         .version_min = CLUSTER_VERSION_MIN,
@@ -340,11 +312,6 @@ watchers_init(struct cluster_io *g)
     g->conns.timeout = cluster_io_scale(g, USEC_PER_SEC);
     ev_timer_init(&g->wake, gossip_on_wake, 0., 0.);
     g->wake.data = g;
-    ev_timer_init(&g->leaving, gossip_on_left, 0., 0.);
-    g->leaving.data = g;
-    ev_timer_init(&g->sweep, cluster_io_on_sweep, 0., 0.);
-    ev_timer_init(&g->search, cluster_io_on_search, 0., 1.1); /* the seeds get a second first */
-    g->sweep.data = g->search.data = g;
     ev_async_init(&g->news, cluster_io_on_event);
     g->news.data = g;
     ev_async_start(g->config.loop->ev, &g->news);
@@ -365,9 +332,7 @@ cluster_io_new(const struct cluster_io_config *config, struct cluster_io **ret,
     }
     g->config = *config;
     g->settings = config->node->settings;
-    g->first_join = hash_bytes(g->join, strlen(settings_text(g->settings, SETTING_join, g->join)));
-    config->node->seeds = g->join[0] != '\0' ? JOIN_OK : JOIN_NONE; /* judged after recovery */
-    config->node->cluster_guards = g->settings->cluster.witness ? GUARD_LOGIN : 0;
+    (void)settings_text(g->settings, SETTING_join, g->join);
     g->views.node = config->node;
     pthread_mutex_init(&g->lock, NULL);
     e = watchers_init(g) == ERR_OK ? ERR_OK : err_set(d, ERR_NOMEM, "out of file descriptors");
@@ -385,6 +350,7 @@ cluster_io_new(const struct cluster_io_config *config, struct cluster_io **ret,
         membership.self = g->self;
         membership.node = config->node;
         membership.heartbeat = &config->node->heartbeat;
+        membership.had_peers = g->places.had_peers;
         membership.keys = cluster_io_keys_ring(g, &ring);
         membership.seed = g->self.nonce ^ g->self.id ^ (uint64_t)clock_nsec() << 20;
         g->membership = membership_new(&membership, clock_now());
@@ -428,9 +394,6 @@ cluster_io_resume(struct cluster_io *g, const struct last_run_files *files)
     bool has_disk = membership_resume(g->membership, files, now);
     usec_t wait = has_disk ? membership_restore_wait(g->membership, now) : 0;
 
-    cluster_io_recall(g, files->disk.ring);
-    cluster_io_recall(g, files->memory.ring);
-    cluster_io_recall(g, files->flash.ring);
     if (wait > 0) {
         log_line(LOG_LEVEL_NOTICE, "cluster: waiting at most %lld s for the earlier members; reads "
                  "miss and writes fail meanwhile", (long long)(wait / USEC_PER_SEC));
@@ -452,6 +415,7 @@ cluster_io_start(struct cluster_io *g, struct worker_threads *workers)
              addr_print(&g->self.addr, place));
     cluster_io_keys_begin(g);
     cluster_sockets_start(&g->places, g->config.loop, &gossip_sockets, g);
+    (void)membership_seeds_unresolved(g->membership, g->seeds != NULL); /* not read yet */
     membership_tick(g->membership, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
     cluster_io_take_seeds(g);
@@ -466,11 +430,6 @@ cluster_io_leave(struct cluster_io *g, bool for_good)
         return;
     }
     g->leaves = true;
-    if (membership_alive(g->membership) <= 1) {
-        g->has_left = true;
-        stop_end(g);
-        return;
-    }
     membership_leave(g->membership, for_good, clock_now(), &out);
     cluster_io_apply(g, &out);
 }
@@ -491,9 +450,6 @@ cluster_io_stop(struct cluster_io *g)
     cluster_conns_close(&g->conns);
     cluster_sockets_close(&g->places);
     ev_timer_stop(ev, &g->wake);
-    ev_timer_stop(ev, &g->leaving);
-    ev_timer_stop(ev, &g->sweep);
-    ev_timer_stop(ev, &g->search);
     g->leaves = true;
     ev_async_stop(ev, &g->news);
 }

@@ -38,7 +38,7 @@ struct cluster_io_config {
     void          (*shut_out)(void *arg);
     /* The view has changed: the maintenance thread may have work. */
     void          (*changed)(void *arg);
-    /* The ring entries to persist have changed; see membership_write_ring(). */
+    /* The ring has to be saved; see membership_out.ring. */
     void          (*saved_ring)(void *arg, struct slice saved_ring);
     /* Votes have to be saved, and node->votes_saved set to the number then. */
     void          (*saved_votes)(void *arg, struct slice votes, uint64_t number);
@@ -82,7 +82,7 @@ void cluster_io_keys_step(struct cluster_io *g);
 /* Passes the progress of other threads to membership.  Call after each loop iteration.  NULL is
  * allowed. */
 void cluster_io_poll(struct cluster_io *g);
-/* Applies a change of the setting join.  NULL is allowed. */
+/* Applies a change of the live settings, such as join.  NULL is allowed. */
 void cluster_io_follow_settings(struct cluster_io *g);
 /* Closes all sockets and stops callbacks.  Call before the workers stop.  NULL is allowed. */
 void cluster_io_stop(struct cluster_io *g);

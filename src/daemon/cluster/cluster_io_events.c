@@ -13,8 +13,6 @@
 
 #define SEEDS_EVERY (10 * USEC_PER_SEC)
 
-#define SEEDS_AT_ONCE 3 /* membership calls that many new seeds itself */
-#define SWEEP_AFTER   (200 * USEC_PER_MSEC) /* before a node without an answer starts a cluster */
 
 /* In the thread of the resolver. */
 static void
@@ -58,44 +56,17 @@ evidence_take(struct cluster_io *g)
 }
 
 void
-cluster_io_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
-{
-    struct cluster_io *g = w->data;
-    struct addr addr[SEEDS_MAX];
-    size_t count;
-
-    (void)ev;
-    (void)events;
-    count = seeds_get(g->seeds, addr, NULL);
-    for (size_t i = 0; i < count && !g->has_met && !g->leaves; i++) {
-        if (memcmp(&addr[i], &g->self.addr, sizeof addr[i]) != 0) {
-            cluster_conns_call(&g->conns, PEER_SYNC, &addr[i], 0);
-        }
-    }
-}
-
-void
-cluster_io_plan_sweep(struct cluster_io *g, size_t seed_count)
-{
-    if (!g->has_met && seed_count > SEEDS_AT_ONCE && !ev_is_active(&g->sweep)) {
-        loop_set_timer(g->config.loop, &g->sweep, SWEEP_AFTER);
-    }
-}
-
-void
 cluster_io_take_seeds(struct cluster_io *g)
 {
-    struct addr *addr = g->isolation.seed, added[SEEDS_MAX];
+    struct addr addr[SEEDS_MAX], added[SEEDS_MAX];
     struct membership_out out;
     bool news = false, added_news = false;
     unsigned unresolved = g->seeds != NULL ? seeds_unresolved(g->seeds) : 0; /* read first */
     size_t count = g->seeds != NULL ? seeds_get(g->seeds, addr, &news) : 0;
     size_t added_count = g->added != NULL ? seeds_get(g->added, added, &added_news) : 0;
 
-    if (news || unresolved != g->isolation.unresolved) {
-        g->isolation.seed_count = count;
-        g->isolation.unresolved = unresolved;
-        g->searched_view = 0;
+    if (membership_seeds_unresolved(g->membership, unresolved)) {
+        cluster_io_hurry(g);
     }
     if (news || added_news) {
         log_line(LOG_LEVEL_INFO, "cluster: %zu seed addresses", count + added_count);
@@ -103,7 +74,6 @@ cluster_io_take_seeds(struct cluster_io *g)
         cluster_io_apply(g, &out);
         membership_seeds_add(g->membership, added, added_count, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
-        cluster_io_plan_sweep(g, count);
     }
 }
 
@@ -164,11 +134,15 @@ cluster_io_follow_settings(struct cluster_io *g)
 {
     char join[SETTINGS_TEXT_MAX];
     struct err_detail d = { "" };
+    struct membership_out out;
 
     if (g == NULL || g->leaves) {
         return;
     }
-    g->searched_view = 0; /* also for its guards */
+    if (g->workers != NULL) {
+        membership_follow_settings(g->membership, g->config.loop->now, &out);
+        cluster_io_apply(g, &out);
+    }
     if (strcmp(settings_text(g->settings, SETTING_join, join), g->join) == 0) {
         return;
     }
@@ -244,7 +218,6 @@ cluster_io_poll(struct cluster_io *g)
     }
     forget_take(g);
     join_take(g);
-    cluster_io_search(g);
     cluster_io_keys_obey(g);
     membership_progress_get(g->config.node, &work);
     if (memcmp(&work, &g->work, sizeof work) == 0) {

@@ -20,7 +20,7 @@
 #define CLUSTER_IO_EVIDENCE_MAX 1024
 #define CLUSTER_IO_PORT_DEFAULT 21211 /* for seeds, if the local port gives no hint */
 
-_Static_assert(SEEDS_MAX <= ISOLATION_SEEDS, "seeds_get() fills isolation.seed");
+_Static_assert(SEEDS_MAX <= ISOLATION_SEEDS, "membership keeps all seeds");
 
 struct evidence {
     node_id              id;
@@ -36,18 +36,10 @@ struct cluster_io {
     struct seeds              *added; /* by "cluster join"; or NULL */
     struct seeds              *requested; /* the latest of those, until resolved once; or NULL */
     char                       join[SETTINGS_TEXT_MAX]; /* the list of seeds */
-    uint64_t                   first_join; /* its hash at the start */
-    struct isolation           isolation;
-    uint64_t                   searched_view; /* number of the view last judged; 0: judge again */
-    struct ev_timer            search; /* runs while a seed or a former member is missing */
-    unsigned                   search_rounds;
-    bool                       is_first; /* it may start a cluster without any other node */
     struct cluster_conns       conns;
     struct member_info         self;
     struct cluster_sockets     places;
     struct ev_timer            wake;
-    struct ev_timer            leaving;
-    struct ev_timer            sweep; /* calls all seeds if the first few have not answered */
     struct ev_async            news; /* signals new seeds or evidence */
     struct membership_progress work; /* of other threads, as last reported */
     struct view_reclaim        views;
@@ -55,10 +47,9 @@ struct cluster_io {
     struct cluster_log_reasons reasons;
     struct duplicate_log       duplicates;
     struct sync_log            sync_log;
-    uint64_t                   ring_reported; /* digest of the ring last passed to config.facts() */
-    bool                       is_up, leaves, has_left;
+    unsigned                   guards; /* node.cluster_guards, as the workers know them */
+    bool                       is_up, leaves, has_left, has_exited;
     bool                       was_behind; /* membership has reported MEMBERSHIP_BEHIND */
-    bool                       has_met; /* another member knows the address; it stays */
     bool                       is_alone; /* logged; no node has joined since */
     usec_t                     refresh_next; /* of seeds */
     /* Separate log rate limits, so that unreachable nodes do not hide misconfigured ones. */
@@ -72,6 +63,8 @@ struct cluster_io {
 
 /* Executes the actions that membership has requested. */
 void cluster_io_apply(struct cluster_io *g, const struct membership_out *out);
+/* Lets membership run soon, after a report that has no output. */
+void cluster_io_hurry(struct cluster_io *g);
 /* Scales a duration to the configured gossip speed. */
 usec_t cluster_io_scale(const struct cluster_io *g, usec_t lan);
 /* True if the rate limit allows a log line now; advances *next. */
@@ -98,21 +91,10 @@ const char *cluster_io_failure_text(const struct view *v, const struct cluster_c
 enum reply_code cluster_io_failure_reply(const struct cluster_conns_result *r);
 extern const struct cluster_conns_ops cluster_io_tcp_ops;
 
-/* cluster_io_search.c.  Judges isolation and seeds after a change.  The callback of g->search. */
-void cluster_io_search(struct cluster_io *g);
-void cluster_io_on_search(struct ev_loop *ev, struct ev_timer *w, int events);
-/* Append the members to a saved ring, and read them from one.  False if out of memory. */
-MUST_CHECK bool cluster_io_remember(struct cluster_io *g, const struct view *v, struct buf *out);
-void cluster_io_recall(struct cluster_io *g, struct slice saved_ring);
-
-/* Passes new addresses of the seeds on. */
+/* cluster_io_events.c.  Passes new addresses of the seeds on. */
 void cluster_io_take_seeds(struct cluster_io *g);
-/* cluster_io_events.c: the callback of g->news. */
+/* The callback of g->news. */
 void cluster_io_on_event(struct ev_loop *ev, struct ev_async *w, int events);
-/* Starts g->sweep after the seeds have changed, and its callback.  Membership tries only a few
- * seeds at a time, so dead ones would keep the node from a live one. */
-void cluster_io_plan_sweep(struct cluster_io *g, size_t seed_count);
-void cluster_io_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events);
 /* Starts to resolve seeds (seeds.h).  An empty list leaves *ret unchanged. */
 MUST_CHECK err_t cluster_io_resolve(struct cluster_io *g, const char *list, struct seeds **ret,
                                     struct err_detail *d);

@@ -89,7 +89,6 @@ gossip_on_synced(void *arg, bool calls, bool secret, const struct addr *from,
 
     membership_on_state(g->membership, calls, secret, from, bytes, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
-    g->has_met = g->has_met || membership_alive(g->membership) > 1;
     if (secret) {
         secret_wipe_stack(); /* it held keys */
     }
@@ -109,7 +108,8 @@ address_check(struct cluster_io *g, const struct addr *peer)
     struct membership_out out;
 
     (void)addr_print(&g->self.addr, guessed);
-    if (g->has_met || !local_member_correct(g->settings, &g->places, peer, &g->self)) {
+    if (membership_has_met(g->membership) ||
+        !local_member_correct(g->settings, &g->places, peer, &g->self)) {
         return;
     }
     log_line(LOG_LEVEL_NOTICE,
@@ -335,6 +335,16 @@ is_shut_out(const struct cluster_conns_result *r)
                : r->end == CLUSTER_CONNS_REFUSED && r->hello.verdict == PEER_PLAIN;
 }
 
+/* Returns the node that has answered a call, which may be this process; 0: none. */
+static node_id
+answerer_of(const struct cluster_io *g, const struct cluster_conns_result *r)
+{
+    bool is_self = r->end == CLUSTER_CONNS_REFUSED && r->hello.verdict == PEER_SELF &&
+                   r->hello.nonce == g->self.nonce;
+
+    return is_self ? g->self.id : r->end == CLUSTER_CONNS_DONE ? r->hello.from : 0;
+}
+
 static void
 gossip_on_ended(void *arg, const struct cluster_conns_result *r)
 {
@@ -346,8 +356,8 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
     struct membership_out out;
 
     if (r->purpose == PEER_SYNC) {
-        isolation_note(&g->isolation, &r->addr, r->end == CLUSTER_CONNS_DONE ? r->hello.from : 0);
-        g->searched_view = 0;
+        membership_call_ended(g->membership, &r->addr, answerer_of(g, r));
+        cluster_io_hurry(g); /* this may run within cluster_io_apply() */
     }
     if (r->end == CLUSTER_CONNS_DONE) {
         if (r->purpose == PEER_PROBE) {
@@ -360,9 +370,6 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
     if (r->end == CLUSTER_CONNS_REFUSED && r->hello.verdict == PEER_SELF) {
         if (r->hello.nonce != g->self.nonce) {
             double_log(g, &r->addr);
-        } else {
-            membership_seed_is_self(g->membership);
-            isolation_note(&g->isolation, &r->addr, g->self.id);
         }
         return;
     }

@@ -455,7 +455,7 @@ leave_end(struct membership *c, usec_t now)
     if (c->work.unacked > 0 && (membership_replicas(c) > 2 || c->life->stage == STOP_DRAINING)) {
         membership_anti_entropy_request(c, REASON_STOP_UNACKED, now);
     }
-    membership_life_end(c);
+    membership_life_end(c, now);
     if (quorum_keys_need_entry(c)) { /* the others would give up a node that has left */
         MEMBERSHIP_NOTE(c, MEMBERSHIP_UNFINISHED, .change = UNFINISHED_QUORUM);
     } else if (c->life->stops_early && c->saved->has_records &&
@@ -537,7 +537,7 @@ announced_step(struct membership *c, usec_t now)
     bool answered = stopping == all || (c->leave->polls > 0 && c->leave->unanswered == 0);
 
     if (keeps_records(c) && own && own->state == RING_UP && stopping == all) {
-        membership_life_end(c); /* no SWIM_LEAVE: it serves until the process ends */
+        membership_life_end(c, now); /* no SWIM_LEAVE: it serves until the process ends */
         return;
     }
     if (keeps_records(c) && stopping > c->leave->others) { /* the next one may follow */

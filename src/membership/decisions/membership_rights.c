@@ -35,6 +35,19 @@ membership_rights_message(const struct membership *c, struct rights_news *room,
     return room->names != NULL || room->count > 0;
 }
 
+/* A witness requires logins if a node does. Dead nodes count if no live one tells. */
+static unsigned
+witness_guards(const struct view *v)
+{
+    unsigned of[2] = { 0 }, unknown = 0;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        of[n->state < MEMBER_DEAD] |= n->info.weight > 0 ? n->info.guards : 0;
+        unknown |= n->state < MEMBER_DEAD && n->info.weight > 0 ? ~n->info.guards & GUARD_KNOWN : 0;
+    }
+    return (of[1] != 0 ? of[1] : of[0] != 0 ? of[0] : GUARD_LOGIN) & ~unknown;
+}
+
 void
 membership_rights_on_view(struct membership *c, struct view *v, usec_t now)
 {
@@ -46,6 +59,9 @@ membership_rights_on_view(struct membership *c, struct view *v, usec_t now)
     if (asked->pools != NULL) {
         own.asked[own.count++] =
             (struct rights_news_text){ asked->values.of[CLUSTER_SET_POOLS], asked->pools };
+    }
+    if (c->node != NULL && c->settings->cluster.witness) {
+        atomic_store(&c->node->cluster_guards, witness_guards(v));
     }
     v->rights = agreement_find_asked(v, known);
     v->rights.names = names_of(c);

@@ -21,6 +21,6 @@ void membership_rights_heard(struct membership *c, const struct rights_news *new
 /* Gets that message, which points to *room. Returns false if there is nothing to tell. */
 bool membership_rights_message(const struct membership *c, struct rights_news *room,
                                struct gossip_message *ret);
-/* Sets v->rights. Call after membership_config_on_view(). */
+/* Sets v->rights, and the guards of a witness. Call after membership_config_on_view(). */
 void membership_rights_on_view(struct membership *c, struct view *v, usec_t now);
 void membership_rights_step(struct membership *c, usec_t now);

@@ -72,7 +72,7 @@ membership_identity_set_seeds(struct membership *c, const struct addr *addr, siz
 }
 
 void
-membership_seed_is_self(struct membership *c)
+membership_identity_on_own_seed(struct membership *c)
 {
     c->identity->is_own_seed = true;
 }

@@ -58,6 +58,8 @@ struct membership_caller {
 uint32_t membership_identity(const struct membership *c);
 /* Describes the resolved seeds in c->self. Returns true if that has changed. */
 bool membership_identity_set_seeds(struct membership *c, const struct addr *addr, size_t count);
+/* A call has reached this process itself, so it is a seed under another address. */
+void membership_identity_on_own_seed(struct membership *c);
 /* Return false for a stranger, and report it. */
 bool membership_identity_admits_datagram(struct membership *c, const struct gossip_codec_header *h);
 bool membership_identity_admits_state(struct membership *c, const struct membership_caller *caller,

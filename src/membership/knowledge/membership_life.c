@@ -9,6 +9,7 @@
 
 /* See membership_scale_up(). */
 #define PAUSE_MIN (600 * USEC_PER_MSEC) /* less than the silence of swim.h */
+#define EXIT_WAIT (300 * USEC_PER_MSEC) /* gossip spreads the end of its stop */
 #define IDLE_MAX  (450 * USEC_PER_MSEC) /* more than its probe interval, which wakes it anyway */
 
 #define SLEPT_TIME (30 * USEC_PER_SEC) /* after a pause, it disputes no failover for this long */
@@ -52,10 +53,19 @@ membership_life_on(struct membership *c, enum life_event event)
 }
 
 void
-membership_life_end(struct membership *c)
+membership_life_end(struct membership *c, usec_t now)
 {
     assert(c->life->stage != STOP_NONE);
     c->life->has_left = true;
+    c->life->exit_at = now + membership_scale_up(c, EXIT_WAIT);
+}
+
+void
+membership_life_end_alone(struct membership *c, usec_t now)
+{
+    assert(swim_alive(c->swim) <= 1);
+    c->life->has_left = true;
+    c->life->exit_at = now;
 }
 
 void
@@ -117,6 +127,13 @@ bool
 membership_has_left(const struct membership *c)
 {
     return c->life->has_left;
+}
+
+bool
+membership_is_up(const struct membership *c)
+{
+    /* A witness waits for a cluster without limit, and its start must not. */
+    return c->self.phase != PHASE_JOINING || c->settings->cluster.witness;
 }
 
 enum member_phase

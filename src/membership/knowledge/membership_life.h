@@ -34,7 +34,8 @@ struct membership_life {
     enum life_state state;
     enum stop_stage stage; /* of that state; so is c->self.phase */
     bool stops_early;      /* its stop began before it had joined */
-    bool has_left;         /* that stop has ended */
+    bool has_left;         /* its stop has ended; the last live node needs no stage for that */
+    usec_t exit_at;        /* ... and the other nodes have heard of it by then */
     enum life_reach reach;
     enum { SERVED_NEVER, SERVED_ELSEWHERE, SERVED_HERE } served; /* in this run; in which cluster */
     bool has_met;       /* another node's full state has arrived */
@@ -49,8 +50,10 @@ struct membership_life {
 void membership_life_begin(struct membership *c, usec_t now);
 /* Makes a transition. The caller announces the new phase. */
 void membership_life_on(struct membership *c, enum life_event event);
-/* Ends a stop, in any of its stages. */
-void membership_life_end(struct membership *c);
+/* Ends a stop, in any of its stages. The process gossips on for a moment. */
+void membership_life_end(struct membership *c, usec_t now);
+/* Ends the last live node at once, in any state: no node can take its keys or hear of its stop. */
+void membership_life_end_alone(struct membership *c, usec_t now);
 /* Another node's full state has arrived. */
 void membership_life_on_state(struct membership *c);
 /* This node goes over to another cluster. */

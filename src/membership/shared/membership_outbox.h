@@ -27,6 +27,15 @@ membership_addr_is(const struct addr *a, const struct addr *b)
     return memcmp(a, b, sizeof *a) == 0;
 }
 
+/* True if this node saves the ring: in its data directory, or at a stop in another file. */
+static inline bool
+membership_has_files(const struct membership *c)
+{
+    const struct settings *s = c->settings;
+
+    return s->disk.data_dir[0] != '\0' || s->ext.memory_file[0] != '\0' || settings_has_flash(s);
+}
+
 /* True if the driver calls so late that the process must have been paused. */
 static inline bool
 membership_is_late(const struct membership *c, usec_t now)

@@ -9,6 +9,7 @@
 #include "membership/decisions/membership_leave.h"
 #include "membership/decisions/membership_restore.h"
 #include "membership/decisions/membership_rights.h"
+#include "membership/decisions/membership_search.h"
 #include "membership/decisions/membership_self.h"
 #include "membership/decisions/membership_unreachable.h"
 #include "membership/gossip/membership_barrier.h"
@@ -22,6 +23,7 @@
 #include "membership/repair/membership_anti_entropy.h"
 #include "membership/repair/membership_coverage.h"
 #include "membership/repair/membership_stand_in.h"
+#include "membership/step/membership_file.h"
 #include "membership/step/membership_packet.h"
 #include "membership/step/membership_sync.h"
 #include "membership/step/membership_view.h"
@@ -111,7 +113,7 @@ steps_run(struct membership *c, usec_t now)
         membership_packet_follow_members(c, now);
         digest = c->digest;
         membership_votes_step(c, now);
-        if (c->digest == digest) {
+        if (!membership_search_step(c, now) && c->digest == digest) {
             break;
         }
         if (rounds == ROUNDS_MAX) {
@@ -167,7 +169,13 @@ static void
 membership_finish(struct membership *c, usec_t now, struct membership_out *out)
 {
     steps_run(c, now);
+
+    struct slice ring = membership_file_step(c);
+    bool exits = c->life->has_left && membership_is_due(c, c->life->exit_at, now);
+
     output_fill(c, out);
+    out->ring = ring;
+    out->exits = exits;
 }
 
 /* -- entry points ------------------------------------------------------------------------------ */
@@ -326,17 +334,16 @@ membership_set_address(struct membership *c, const struct member_info *self, use
 }
 
 void
-membership_set_search(struct membership *c, uint8_t search, usec_t now, struct membership_out *out)
+membership_follow_settings(struct membership *c, usec_t now, struct membership_out *out)
 {
     uint8_t guards = settings_guards(c->settings);
 
     membership_begin(c);
-    if (c->self.search != search || c->self.guards != guards) {
+    if (c->self.guards != guards) {
         c->self.guards = guards;
-        c->self.search = search;
-        c->out.view_stale = true;
         membership_announce(c, now);
     }
+    c->out.view_stale = true; /* the search judges each view, also by the setting join */
     membership_finish(c, now, out);
 }
 
@@ -361,6 +368,7 @@ membership_seeds(struct membership *c, const struct addr *addr, size_t count, us
     }
     membership_swim_step(c, &(struct swim_event){ .kind = SWIM_SEEDS_FORGET }, now);
     seeds_tell(c, SWIM_SEED, addr, count, now);
+    membership_search_on_seeds(c, addr, count, now);
     membership_finish(c, now, out);
 }
 
@@ -387,7 +395,11 @@ membership_leave(struct membership *c, bool for_good, usec_t now, struct members
 {
     membership_begin(c);
     for_good = for_good || SETTINGS_LIVE(c->settings->cluster.leave_on_stop) == SETTINGS_LEAVE_YES;
-    if (c->life->stage < (for_good ? STOP_DRAINING : STOP_ANNOUNCED) && !c->life->has_left) {
+    if (c->life->has_left) {
+        /* it is about to exit */
+    } else if (swim_alive(c->swim) <= 1) {
+        membership_life_end_alone(c, now);
+    } else if (c->life->stage < (for_good ? STOP_DRAINING : STOP_ANNOUNCED)) {
         membership_leave_begin(c, for_good, now);
     }
     membership_finish(c, now, out);

@@ -1,11 +1,10 @@
-/*
- * membership_file.c - writes the saved ring, and hands that of the last run to the parts.
- */
+#include "membership/step/membership_file.h"
 #include "membership/agreement/membership_majority.h"
 #include "membership/decisions/membership_config.h"
 #include "membership/decisions/membership_leave.h"
 #include "membership/decisions/membership_memfile.h"
 #include "membership/decisions/membership_restore.h"
+#include "membership/decisions/membership_search.h"
 #include "membership/decisions/membership_self.h"
 #include "membership/decisions/membership_takeover.h"
 #include "membership/gossip/membership_members.h"
@@ -137,6 +136,9 @@ membership_resume(struct membership *c, const struct last_run_files *files, usec
     if (has_disk && files->disk.is_damaged) { /* a flash file adds no key to the data directory */
         membership_log_is_damaged(c, now);
     }
+    membership_search_restore(c, files->disk.ring);
+    membership_search_restore(c, files->memory.ring);
+    membership_search_restore(c, files->flash.ring);
     if (files->saves_votes) {
         membership_has_disk(c, files->votes, now);
     }
@@ -166,8 +168,8 @@ mark_add(bool holds, uint64_t mark, uint64_t value, struct buf *out)
 /* In the file, a GOSSIP_DIGEST has the times since which the cluster is degraded, with and without
  * replaced members. One with a digest of 0 has the time of membership_complete_saved() instead. It
  * is written with a time of 0 only while this node is foreign (membership_complete.h). */
-bool
-membership_write_ring(struct membership *c, struct buf *out)
+static bool
+content_write(struct membership *c, struct buf *out)
 {
     struct gossip_message degraded;
     struct gossip_message complete = { .kind = GOSSIP_DIGEST,
@@ -175,8 +177,7 @@ membership_write_ring(struct membership *c, struct buf *out)
     uint64_t seeds = cluster_member_seeds(&c->self);
     bool has_disk = c->settings->disk.data_dir[0] != '\0';
     struct ring_entries *ops = membership_majority_entries(c, c->swim_now);
-    bool ok = ops && membership_send_header(c, c->self.nonce, out) &&
-              membership_sync_append_ring(c, ops, out) &&
+    bool ok = ops && membership_sync_append_ring(c, ops, out) &&
               mark_add(view_owes_repair(c->view), MEMBERSHIP_OWES_REPAIR, 0, out) &&
               mark_add(membership_leave_has_handed_over(c), MEMBERSHIP_HANDED_OVER, 0, out) &&
               mark_add(has_disk, MEMBERSHIP_FIRST_RUN, ~c->self.first_run, out) &&
@@ -191,7 +192,41 @@ membership_write_ring(struct membership *c, struct buf *out)
         ok = !membership_former_keys_message(c, word, &groups) || gossip_codec_append(&groups, out);
     }
     ring_entries_free(ops);
-    return ok;
+    return ok && membership_search_save(c, out);
+}
+
+bool
+membership_write_ring(struct membership *c, struct buf *out)
+{
+    return membership_send_header(c, c->self.nonce, out) && content_write(c, out);
+}
+
+/* True if the ring in use is the one that the rest of the content describes, and worth saving. */
+static bool
+ring_may_be_saved(const struct membership *c)
+{
+    bool is_current = !c->out.view_given || (!c->out.view_stale && !c->is_routine);
+
+    return is_current && membership_has_files(c) && c->view->ring_ops > 0 &&
+           !membership_keeps_saved_ring(c);
+}
+
+struct slice
+membership_file_step(struct membership *c)
+{
+    struct buf *given = &c->file->given, *next = &c->file->next;
+
+    next->len = 0;
+    if (!ring_may_be_saved(c) || !content_write(c, next) ||
+        (given->len == GOSSIP_CODEC_HEADER + next->len &&
+         memcmp(given->ptr + GOSSIP_CODEC_HEADER, next->ptr, next->len) == 0)) {
+        return SLICE("");
+    }
+    given->len = 0;
+    if (!membership_send_header(c, c->self.nonce, given) || !buf_add(given, next->ptr, next->len)) {
+        given->len = 0; /* the next call tries again */
+    }
+    return slice_of(given->ptr, given->len);
 }
 
 bool
@@ -202,7 +237,8 @@ membership_write_clean_stop(const struct membership *c, struct buf *out)
     usec_t lag = c->node ? atomic_load(&c->node->skew.lag) : 0;
     usec_t delivered = c->node ? atomic_load(&c->node->delivered_until) : 0;
     /* No failover has preceded its stop. A draft has no regular stamps. */
-    bool has_served = c->life->has_left && own && view_dead_count(c->view) == 0 &&
+    bool has_stopped = c->life->has_left && c->life->stage != STOP_NONE;
+    bool has_served = has_stopped && own && view_dead_count(c->view) == 0 &&
                       !c->view->has_missed && membership_anti_entropy_is_verified(c) &&
                       (c->self.phase == PHASE_UP || own->stamp >= began || c->ring->draft != 0);
 

@@ -5,6 +5,7 @@
 #include "membership/knowledge/membership_rings.h"
 #include "membership/step/membership_view.h"
 #include "membership/step/membership_whole.h"
+#include "node/core/node.h"
 #include "proto/gossip_codec.h"
 #include "settings/write_level.h"
 #include <assert.h>
@@ -82,11 +83,15 @@ membership_new(const struct membership_config *config, usec_t now)
         membership_rings_init(&c->packet->rings) && membership_rings_init(&c->disk->votes) &&
         (c->crypto || !config->keys)) {
         self_init(c, &config->self, now);
+        membership_search_init(c, config);
         c->swim = swim_make(c, now);
     }
     if (!c->swim || !membership_votes_init(c, now) || !membership_view_init(c)) {
         membership_free(c);
         return NULL;
+    }
+    if (c->node && c->settings->cluster.witness) {
+        atomic_store(&c->node->cluster_guards, GUARD_LOGIN); /* until it knows a node */
     }
     membership_failover_init(c, now);
     membership_self_init(c, now);
@@ -114,6 +119,8 @@ membership_free(struct membership *c)
     buf_free(&c->out.votes);
     consensus_free(c->consensus);
     buf_free(&c->out.bytes);
+    buf_free(&c->file->given);
+    buf_free(&c->file->next);
     free(c->others->absent.items);
     free(c->failover->given_up.items);
     free(c->superseded->deaths.items);

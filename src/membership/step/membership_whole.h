@@ -16,6 +16,7 @@
 #include "membership/decisions/membership_memfile.h"
 #include "membership/decisions/membership_restore.h"
 #include "membership/decisions/membership_rights.h"
+#include "membership/decisions/membership_search.h"
 #include "membership/decisions/membership_slow.h"
 #include "membership/decisions/membership_takeover.h"
 #include "membership/decisions/membership_unreachable.h"
@@ -34,6 +35,7 @@
 #include "membership/repair/membership_coverage.h"
 #include "membership/repair/membership_former_keys.h"
 #include "membership/repair/membership_stand_in.h"
+#include "membership/step/membership_file.h"
 #include "membership/step/membership_packet.h"
 #include "membership/step/membership_sync.h"
 

@@ -504,6 +504,19 @@ rights_have_changed(struct client *d)
            tenant->table != d->walk->rights;
 }
 
+/* Ends a deletion that this node has received in its isolation, unless it may wait. */
+static bool
+deletion_is_refused(struct client *d)
+{
+    d->waits_alone &= d->walk->layout != 0;
+    if (admit_removal(d) != REMOVAL_IS_REFUSED) {
+        return false;
+    }
+    key_walk_fail(d, RPL_WALK_INCOMPLETE);
+    d->closing |= d->waits_alone;
+    return true;
+}
+
 void
 cluster_walk_step(struct client *d)
 {
@@ -521,6 +534,9 @@ cluster_walk_step(struct client *d)
     }
     walk->is_sent = false;
     if (was_sent && !round_end(d)) {
+        return;
+    }
+    if (walk->kind == KEY_WALK_DELETE && v && deletion_is_refused(d)) {
         return;
     }
     error = rights_have_changed(d) ? RPL_TENANT_CHANGED : layout_follow(d);

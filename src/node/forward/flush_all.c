@@ -22,7 +22,7 @@ enum flush_round {
 /* What the dead members mean for a flush. */
 enum reach {
     REACH_ALL,      /* none is a primary; they get the flush when they resync */
-    REACH_SOON,     /* a failover is due, or this node has yet to find its cluster */
+    REACH_SOON,     /* a failover is due, or this gateway has yet to find its cluster */
     REACH_PARTIAL,  /* with one replica there is none, and they may return with their old data */
     REACH_MINORITY,
 };
@@ -146,6 +146,20 @@ round_is_repeated(const struct client *d)
            (d->flush_round != ROUND_PROBE || reach_of(d->worker->view) != REACH_MINORITY);
 }
 
+/* Holds or refuses a flush that this node has received in its isolation. */
+static bool
+isolated_run(struct client *d, const struct command *c, enum isolation_removal verdict)
+{
+    if (verdict == REMOVAL_WAITS && flush_is_patient(d)) {
+        peers_hold(d->worker->peers, d);
+        return false;
+    }
+    d->begun = BEGUN_NOTHING;
+    client_reply(d, c, &(struct reply){ .code = RPL_FLUSH_UNREACHED });
+    d->closing |= verdict == REMOVAL_IS_REFUSED && d->waits_alone;
+    return true;
+}
+
 bool
 flush_all_run(struct client *d, const struct command *c)
 {
@@ -157,13 +171,20 @@ flush_all_run(struct client *d, const struct command *c)
     }
     if (d->begun != BEGUN_FLUSH) {
         d->begun = BEGUN_FLUSH;
-        d->flush_refused = false;
+        d->flush_refused = d->waits_alone = false;
         d->flush_began = second_of(d->worker);
         d->flush_round = ROUND_PROBE;
         /* A command that this node refuses needs no probe. */
         d->flush_failed = SETTINGS_LIVE(d->worker->node->settings->admin.flush_enabled) &&
                           c->error == 0 &&
                           !(d->worker->observed & WORKER_RECOVERING);
+    }
+    if (d->flush_round == ROUND_PROBE && d->flush_failed) {
+        enum isolation_removal verdict = admit_removal(d);
+
+        if (verdict != REMOVAL_RUNS) {
+            return isolated_run(d, c, verdict);
+        }
     }
     for (round = round_is_repeated(d) ? d->flush_round : round_next(d, c, &r); round != 0;
          round = round_next(d, c, &r)) {

@@ -1,40 +1,26 @@
 /*
  * host_membership.c - drives the membership of a simulated node, as daemon/cluster/cluster_io.c.
  */
-#include "sim_host.h"
-#include "base/hash.h"
-#include "cluster/swim.h"
 #include "cluster/view.h"
-#include "gateway/gateway.h"
-#include "host_flash.h"
+#include "config.h"
 #include "membership/membership.h"
 #include "old_release.h"
-#include "node/core/claim_wait.h"
-#include "node/core/reply_writer.h"
-#include "node/node_setup.h"
-#include "node/peer/link.h"
-#include "node/peer/peers.h"
-#include "node/session/session.h"
-#include "node/session/worker_turn.h"
 #include "sim_conn.h"
-#include "store/store.h"
-#include "store/store_admin.h"
-#include <assert.h>
-#include <inttypes.h>
+
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-#define LEAVE_TIME    (300 * USEC_PER_MSEC)
-#define SYNCS_MAX     16u
+#define SYNCS_MAX 512U
+#define TIME_WAIT (60 * USEC_PER_SEC) /* the kernel remembers a closed connection for so long */
 
 void
 host_obey(struct host *h, const struct membership_out *out)
 {
     struct loop *main = &h->loop[0];
     struct addr sync[SYNCS_MAX];
-    size_t syncs = out->sync_count < SYNCS_MAX ? out->sync_count : SYNCS_MAX;
+    size_t syncs = out->sync_count;
 
+    sim_need(syncs <= SYNCS_MAX);
     if (out->keys) {
         h->keys = *out->keys;
     }
@@ -58,20 +44,19 @@ host_obey(struct host *h, const struct membership_out *out)
             conn_call(h, main, CONN_PROBE, site)->id = out->tcp[i].id;
         }
     }
-    if (out->view && out->view->ring_ops > 0 && !membership_keeps_saved_ring(h->control)) {
-        struct buf ring = { 0 };
-
-        sim_need(membership_write_ring(h->control, &ring));
-        host_save_ring(h, slice_of(ring.ptr, ring.len));
-        buf_free(&ring);
+    if (out->ring.len > 0) {
+        host_save_ring(h, out->ring);
     }
     if (out->view) {
         host_adopt(h, out->view);
     }
-    if (h->leaving && membership_has_left(h->control) && h->leave.place == 0) {
-        timer_set(h->world, &h->leave, h->world->now + LEAVE_TIME);
+    if (out->exits) {
+        timer_hasten(h->world, &h->leave, h->world->now);
     }
-    if (!h->is_up && membership_phase(h->control) != PHASE_JOINING) {
+    if (membership_alive(h->control) > 1) {
+        h->had_peers_at = h->world->now;
+    }
+    if (!h->is_up && membership_is_up(h->control)) {
         sim_trace(h->world, "node %u: is up", h->index);
         h->is_up = true;
         h->up_at = h->world->now;
@@ -122,55 +107,94 @@ host_fix_view(struct host *h)
     ring_entries_free(ops);
 }
 
+size_t
+host_seeds(const struct host *h, struct addr ret[NETWORK_SITES_MAX])
+{
+    size_t count = 0;
+
+    for (unsigned i = 0; i < h->paths->count; i++) {
+        if (h->seed_set != 0 ? i < 32 && (h->seed_set >> i & 1) != 0 : i < h->seeds) {
+            ret[count++] = site_addr(i);
+        }
+    }
+    return count;
+}
+
+static void
+seeds_tell(struct host *h)
+{
+    struct addr seed[NETWORK_SITES_MAX];
+    struct membership_out out;
+
+    if (settings_has_join(&h->settings)) {
+        membership_seeds(h->control, seed, host_seeds(h, seed), host_now(h), &out);
+        host_obey(h, &out);
+    }
+}
+
+void
+host_set_seeds(struct host *h, uint32_t seed_set)
+{
+    h->seed_set = seed_set;
+    if (h->gateway) {
+        sim_gateway_on_seeds(h);
+    } else if (h->control) {
+        seeds_tell(h);
+    }
+}
+
+/* As daemon/cluster/local_member.c. A restart takes longer than two clocks differ. */
+static struct member_info
+self_describe(struct host *h, bool is_named)
+{
+    struct member_info self = { .id = host_id(h->index),
+                                .addr = site_addr(h->index),
+                                .client_port = HOST_PORT_CLIENT,
+                                .workers = (uint16_t)h->worker_count };
+
+    h->nonce = (uint64_t)host_now(h) > h->nonce ? (uint64_t)host_now(h) : h->nonce + 1;
+    self.nonce = h->nonce;
+    snprintf(self.host, sizeof self.host, "10.0.0.%u", h->index + 1);
+    if (is_named) {
+        self.features = CLUSTER_NAMED;
+        snprintf(self.release, sizeof self.release, "%.*s", CLUSTER_RELEASE_MAX, MAGPIE_VERSION);
+    }
+    return self;
+}
+
 void
 host_start_control(struct host *h)
 {
-    struct addr seed[SITES_MAX];
-    struct membership_out out = { 0 };
     bool is_old =
         h->protocol != 0 && (h->is_always_old || rng_below(&h->rng, h->runs == 1 ? 3 : 6) == 0);
-    bool saves_votes = h->has_disk && !(is_old && h->may_be_old);
+    bool lacks_voters = is_old && h->may_be_old;
     struct membership_config config = {
         .settings = &h->settings,
         .metrics = &h->node->shared,
         .heartbeat = &h->node->heartbeat,
-        /* for its lease and its settings */
-        .node = write_level_uses_quorum(&h->settings) || h->changes_settings ? h->node : NULL,
+        .node = h->node,
         .seed = h->world->seed * 64 + h->index + (uint64_t)h->runs * 4096,
         .keys = h->keys.count > 0 ? &h->keys : NULL,
-        .self = { .id = host_id(h->index),
-                  .nonce = host_nonce(h),
-                  .addr = site_addr(h->index),
-                  .client_port = HOST_PORT_CLIENT,
-                  .workers = (uint16_t)h->worker_count },
+        .self = self_describe(h, !lacks_voters),
+        .had_peers = h->had_peers_at != 0 && h->world->now - h->had_peers_at < TIME_WAIT,
     };
+    struct last_run_files files = host_last_run(h);
+    struct membership_out out;
 
-    snprintf(config.self.host, sizeof config.self.host, "10.0.0.%u", h->index + 1);
-    if (saves_votes) { /* its voter_run follows these */
-        config.self.features = CLUSTER_NAMED;
-        strcpy(config.self.release, "0.2.0");
-    }
     h->control = membership_new(&config, host_now(h));
     sim_need(h->control);
-    if (is_old && h->may_be_old) {
+    if (lacks_voters) {
         old_release_drop_votes(h->control);
     }
     if (is_old) {
         sim_trace(h->world, "node %u: announces protocol level %u", h->index, h->protocol);
         old_release_act(h->control, h->protocol, host_now(h));
     }
-    struct last_run_files files = host_last_run(h);
-
-    files.saves_votes = saves_votes;
+    files.saves_votes = h->has_disk && !lacks_voters;
     (void)membership_resume(h->control, &files, host_now(h));
     membership_tick(h->control, host_now(h), &out);
     host_obey(h, &out);
-    for (unsigned i = 0; i < h->seeds; i++) {
-        seed[i] = site_addr(i);
-    }
-    out = (struct membership_out){ 0 };
-    membership_seeds(h->control, seed, h->seeds, host_now(h), &out);
-    host_obey(h, &out);
+    seeds_tell(h);
 }
 
 void
@@ -178,7 +202,7 @@ host_leave(struct host *h, bool for_good)
 {
     struct membership_out out = { 0 };
 
-    if (h->running && !h->settings.cluster.join[0]) {
+    if (h->running && !settings_has_cluster(&h->settings)) {
         timer_hasten(h->world, &h->leave, h->world->now); /* a standalone node ends at once */
     }
     if (!h->running || !h->control || h->leaving) {

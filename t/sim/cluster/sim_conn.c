@@ -78,6 +78,12 @@ conn_free(struct conn *c, bool reset)
     } else {
         tcp_close(c->tcp);
     }
+    if (c->kind == CONN_SYNC_CALL && h->control && h->running) {
+        struct addr called = site_addr(c->site);
+
+        membership_call_ended(h->control, &called, c->id);
+        loop_hurry(&h->loop[0]);
+    }
     session_free(c->session);
     sim_relay_detach(c);
     if (c->link && (c->greeted || c->is_rejected || !h->running || link_is_over(c->link) ||
@@ -645,6 +651,7 @@ conn_call_turn(struct conn *c)
     if (c->kind == CONN_LINK) {
         link_turn(c);
     } else if (conn_drain(c) && state_read(c)) {
+        c->id = host_id(c->site);
         conn_free(c, false);
     }
 }

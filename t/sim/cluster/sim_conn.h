@@ -29,7 +29,7 @@ struct conn {
     enum conn_kind kind;
     struct tcp_end *tcp;
     unsigned site; /* at the other end */
-    node_id id;    /* the probed node, or the target of a relay */
+    node_id id;    /* the probed node, the target of a relay, or the node that sent its state */
     struct conn *other; /* the other half of a relay, a link's probe, or that probe's link */
     uint64_t source;    /* CONN_PEER: the remote process and worker; 0: it has no fence */
     struct session *session;
@@ -72,6 +72,7 @@ void sim_relay_fence(const struct conn *c);
 
 /* sim_gateway.c: the main thread of a gateway. */
 void sim_gateway_start(struct host *h);
+void sim_gateway_on_seeds(struct host *h);
 void sim_gateway_tick(struct host *h);
 void sim_gateway_on_state(struct host *h, const struct addr *from, struct slice bytes);
 void sim_gateway_on_evidence(struct host *h, node_id id, enum member_evidence what);
@@ -104,6 +105,8 @@ struct last_run_files host_last_run(struct host *h);
 /* host_membership.c.  Starts gossip; or publishes a view that never changes. */
 void host_start_control(struct host *h);
 void host_fix_view(struct host *h);
+/* Gets the addresses of its seeds, and returns their count. */
+size_t host_seeds(const struct host *h, struct addr ret[NETWORK_SITES_MAX]);
 /* Carries out the actions that membership requests. */
 void host_obey(struct host *h, const struct membership_out *out);
 /* Traces one of its events; see host_events.c. */

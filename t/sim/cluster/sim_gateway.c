@@ -38,16 +38,20 @@ sim_gateway_start(struct host *h)
         .keys = h->keys.count > 0 ? &h->keys : NULL,
         .seed = rng_next(&h->rng),
     };
-    struct addr seed[SITES_MAX];
-    struct gateway_out out;
 
     snprintf(config.self.name, sizeof config.self.name, "g%u", h->gateway_number);
     h->gateway = gateway_new(&config, host_now(h));
     sim_need(h->gateway);
-    for (unsigned i = 0; i < h->seeds; i++) {
-        seed[i] = site_addr(i);
-    }
-    gateway_on_seeds(h->gateway, seed, h->seeds, host_now(h), &out);
+    sim_gateway_on_seeds(h);
+}
+
+void
+sim_gateway_on_seeds(struct host *h)
+{
+    struct addr seed[NETWORK_SITES_MAX];
+    struct gateway_out out;
+
+    gateway_on_seeds(h->gateway, seed, host_seeds(h, seed), host_now(h), &out);
     obey(h, &out);
 }
 

@@ -111,7 +111,7 @@ host_id(unsigned index)
 uint64_t
 host_nonce(const struct host *h)
 {
-    return h->world->seed * 64 + h->index + ((uint64_t)h->runs << 32);
+    return h->nonce;
 }
 
 /* -- loops ------------------------------------------------------------------------------------- */
@@ -542,6 +542,7 @@ host_init_gateway(struct host *h, const struct host *beside, unsigned number,
     h->worker_count = beside->worker_count;
     h->options = beside->options;
     h->seeds = beside->seeds;
+    h->seed_set = beside->seed_set;
     h->offset_max = beside->offset_max;
     h->offset_base = beside->offset_base;
     h->drift = beside->drift;

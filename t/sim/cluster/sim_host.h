@@ -86,6 +86,7 @@ struct host {
     const char *const *options; /* "name=value", terminated by NULL */
     const char *pools;          /* the text of pools_file; NULL: none */
     unsigned seeds;             /* the first `seeds` hosts are the seed nodes */
+    uint32_t seed_set;          /* not 0: a bit for each seed node instead */
     unsigned fixed; /* if not 0: no gossip; the cluster has this many nodes, always alive */
     unsigned weight;            /* 0: it is a gateway, on the machine of the node at its site */
     unsigned gateway_number;
@@ -102,7 +103,6 @@ struct host {
     bool may_be_old;   /* those runs lack voters, as release 0.1.0 does */
     bool may_stall;    /* live voters may be unable to talk until it gives up the votes */
     bool compresses;   /* its maintenance runs the compressor */
-    bool changes_settings;
     bool has_many_links; /* a worker walks them only for a timer or a view, as link_io.c does */
     bool has_disk;     /* it keeps its records across restarts */
     bool disk_is_busy; /* some syncs of its votes are slow */
@@ -118,6 +118,8 @@ struct host {
     usec_t leaving_at;
     unsigned stopped; /* number of active faults that suspend it */
     unsigned stalled; /* number of active faults that block its I/O; timers run */
+    uint64_t nonce;       /* of its current run */
+    usec_t had_peers_at;  /* when it last had another member; 0: never */
     usec_t started_at;
     usec_t up_at;   /* when it first served in this run, else entered the ring, else started */
     bool has_served;
@@ -154,6 +156,8 @@ void host_start(struct host *h);
 void host_crash(struct host *h, bool silent);
 /* Stops gracefully, permanently or temporarily. The process ends a moment later. */
 void host_leave(struct host *h, bool for_good);
+/* Gives it other seeds, as a name that follows the machines does; also for its next start. */
+void host_set_seeds(struct host *h, uint32_t seed_set);
 void host_fini(struct host *h);
 
 /* Begin (on) or end a fault. */

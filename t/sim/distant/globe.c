@@ -114,7 +114,6 @@ machine_init(struct region *r, unsigned index, unsigned workers)
     h->offset_base = r->offset;
     h->has_disk = r->has_disks;
     h->disk_every = SECONDS(3);
-    h->changes_settings = true;
     h->compresses = r->has_flash;
     if (r->has_flash) {
         host_flash_new(h, FLASH_BYTES);

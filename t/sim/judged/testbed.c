@@ -145,7 +145,6 @@ machine_init(struct testbed *t, unsigned i)
     h->weight = 1;
     h->has_disk = s->has_disks;
     h->disk_every = 8 * USEC_PER_SEC;
-    h->changes_settings = true;
     h->compresses = s->is_full && !is_witness;
     if (h->compresses) {
         host_flash_new(h, SCENARIO_FLASH);

@@ -389,7 +389,7 @@ Test(membership_restore, first_node_serves_quorum_keys_once_it_is_or_meets_a_see
     seeds(1, 2, 3);
     start(3);
     seeds(3, 4, 5);
-    membership_seed_is_self(world.node[3].control);
+    membership_call_ended(world.node[3].control, &(struct addr){ .port = 1 }, id_of(3));
     pass(5 * SEC);
     cr_expect(serving(0) && !world.node[0].view->quorum.lacks_lease, "it is its own seed");
     cr_expect(serving(3) && !world.node[3].view->quorum.lacks_lease, "under another address");

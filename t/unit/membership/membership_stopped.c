@@ -577,12 +577,9 @@ Test(membership_stopped, node_that_served_to_its_end_keeps_its_records_under_ano
 static void
 start_empty_and_alone(int i)
 {
-    struct membership_out out;
-
     world.node[i].facts.len = world.node[i].votes.len = 0;
+    world.node[i].searches = true;
     start_with_all_seeds(i);
-    membership_set_search(world.node[i].control, SEARCH_MINORITY, world.now, &out);
-    obey(i, &out);
     pass(10 * SEC);
     cr_assert(serving(i), "it has founded a cluster");
 }
@@ -667,17 +664,14 @@ Test(membership_stopped, two_empty_nodes_that_have_met_join_the_saved_ring_only_
 
 Test(membership_stopped, isolated_nodes_join_the_saved_ring_however_long_they_have_served)
 {
-    struct membership_out out;
-
     cluster_with_disks(5, "3", "all", false);
     uint64_t cluster_id = world.node[0].view->quorum.ring.cluster;
 
     stop_in_turn(0, 5, 0);
     for (int i = 0; i < 2; i++) {
         world.node[i].facts.len = world.node[i].votes.len = 0;
+        world.node[i].searches = true;
         start_with_all_seeds(i);
-        membership_set_search(world.node[i].control, SEARCH_MINORITY, world.now, &out);
-        obey(i, &out);
     }
     pass(1000 * SEC);
     cr_assert(serving(0) && serving(1));
@@ -694,8 +688,6 @@ Test(membership_stopped, isolated_nodes_join_the_saved_ring_however_long_they_ha
 /* The other cluster is the older one, so it has the higher ring. */
 Test(membership_stopped, node_with_files_of_another_cluster_that_starts_first_joins_the_saved_ring)
 {
-    struct membership_out out;
-
     for (int i = 3; i < 6; i++) {
         set(i, "replicas", "3");
         world.node[i].has_disk = true;
@@ -712,9 +704,8 @@ Test(membership_stopped, node_with_files_of_another_cluster_that_starts_first_jo
     for (int i = 0; i < 3; i++) {
         stop(i);
     }
+    world.node[3].searches = true;
     start_with_all_seeds(3);
-    membership_set_search(world.node[3].control, SEARCH_MINORITY, world.now, &out);
-    obey(3, &out);
     pass(60 * SEC);
     cr_assert(serving(3));
     for (int i = 0; i < 3; i++) {

@@ -1,0 +1,298 @@
+#include "membership/decisions/membership_search.h"
+#include "base/hash.h"
+#include "membership/gossip/membership_members.h"
+#include "membership/knowledge/membership_identity.h"
+#include "membership/knowledge/membership_life.h"
+#include "node/core/node.h"
+#include "proto/gossip_codec.h"
+
+#include <assert.h>
+
+#define ROUND_EVERY      (1100 * USEC_PER_MSEC) /* the seeds get a second first */
+#define SEED_CALL_ROUNDS 10                     /* between calls to stale seeds */
+#define CALLED_ROUNDS    3  /* in which the members call a seed that has restarted */
+#define OLD_CALL_ROUNDS  28 /* the same for members before 0.5.0, which call every 5 to 15 s */
+#define SEEDS_AT_ONCE    3  /* SWIM calls that many new seeds itself */
+#define SWEEP_AFTER      (200 * USEC_PER_MSEC) /* before a node without an answer founds a cluster */
+
+static uint64_t
+join_hash(const struct membership *c)
+{
+    char join[SETTINGS_TEXT_MAX];
+
+    return hash_bytes(join, strlen(settings_text(c->settings, SETTING_join, join)));
+}
+
+void
+membership_search_init(struct membership *c, const struct membership_config *config)
+{
+    struct membership_search *s = c->search;
+    bool has_join = settings_has_join(c->settings);
+
+    s->is_skipped = config->skips_search;
+    s->had_peers = config->had_peers;
+    s->first_join = join_hash(c);
+    c->self.search = s->is_skipped ? SEARCH_DONE : has_join ? SEARCH_MINORITY : SEARCH_MAJORITY;
+    if (c->node != NULL) {
+        atomic_store(&c->node->seeds, has_join ? JOIN_OK : JOIN_NONE); /* judged after recovery */
+    }
+}
+
+/* -- the members of the last run --------------------------------------------------------------- */
+
+void
+membership_search_restore(struct membership *c, struct slice saved_ring)
+{
+    struct isolation *s = &c->search->isolation;
+    uint64_t join = c->search->first_join;
+    struct gossip_codec_reader r;
+    struct gossip_message m;
+
+    if (s->former_count > 0 || !settings_has_join(c->settings) ||
+        gossip_codec_open(&r, saved_ring, c->label) != GOSSIP_CODEC_OK ||
+        r.header.from != c->self.id) {
+        return;
+    }
+    while (s->former_count < ISOLATION_PEERS && gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK) {
+        if (m.kind == GOSSIP_ALIVE && (m.info->nonce == join || m.info->ready == join)) {
+            s->former[s->former_count++] = (struct isolation_peer){ m.info->addr, m.id };
+        }
+    }
+}
+
+/* A node that is its own seed does not stay isolated, but may have had a cluster too. */
+static bool
+misses_former(const struct membership *c)
+{
+    return isolation_holds(c->view) ||
+           (!c->search->has_met && c->search->isolation.former_count > 1);
+}
+
+/* Replaces the former members by those of the view, once it has found them. */
+static void
+former_update(struct membership *c)
+{
+    struct isolation *s = &c->search->isolation;
+    const struct view *v = c->view;
+
+    if (misses_former(c)) {
+        return;
+    }
+    s->former_count = 0;
+    for (unsigned i = 0; !v->drains && i < v->count && s->former_count < ISOLATION_PEERS; i++) {
+        const struct view_node *n = &v->node[(v->self + i) % v->count];
+
+        if (!view_node_is_replaced(n)) {
+            s->former[s->former_count++] = (struct isolation_peer){ n->info.addr, n->info.id };
+        }
+    }
+}
+
+bool
+membership_search_save(const struct membership *c, struct buf *out)
+{
+    const struct isolation *s = &c->search->isolation;
+    /* The next run has one of these two values of join, unless the node was moved. */
+    struct member_info info = { .nonce = c->search->first_join, .ready = join_hash(c) };
+    struct gossip_message m = { .kind = GOSSIP_ALIVE, .info = &info };
+    bool ok = true;
+
+    for (unsigned i = 0; ok && i < s->former_count; i++) {
+        info.id = s->former[i].id;
+        info.addr = s->former[i].addr;
+        ok = gossip_codec_append(&m, out);
+    }
+    return ok;
+}
+
+/* -- seeds ------------------------------------------------------------------------------------- */
+
+void
+membership_search_on_seeds(struct membership *c, const struct addr *addr, size_t count, usec_t now)
+{
+    struct membership_search *s = c->search;
+
+    s->isolation.seed_count = count < ISOLATION_SEEDS ? count : ISOLATION_SEEDS;
+    for (size_t i = 0; i < s->isolation.seed_count; i++) {
+        s->isolation.seed[i] = addr[i];
+    }
+    s->judged_view = 0;
+    if (!s->has_met && count > SEEDS_AT_ONCE && s->sweep_at == 0) {
+        s->sweep_at = now + SWEEP_AFTER;
+    }
+}
+
+bool
+membership_seeds_unresolved(struct membership *c, unsigned count)
+{
+    struct membership_search *s = c->search;
+    bool differs = count != s->isolation.unresolved;
+
+    s->judged_view = differs ? 0 : s->judged_view;
+    s->isolation.unresolved = count;
+    return differs;
+}
+
+void
+membership_call_ended(struct membership *c, const struct addr *called, node_id id)
+{
+    if (id == c->self.id) {
+        membership_identity_on_own_seed(c);
+    }
+    isolation_note(&c->search->isolation, called, id);
+    c->search->judged_view = 0;
+}
+
+/* -- calls ------------------------------------------------------------------------------------- */
+
+static void
+call(struct membership *c, const struct addr *addr)
+{
+    if (addr->port != 0 && !membership_addr_is(addr, &c->self.addr)) {
+        membership_call(c, addr);
+    }
+}
+
+/* Dead seeds must not keep the node from a live one. */
+static void
+sweep_run(struct membership *c)
+{
+    const struct membership_search *s = c->search;
+
+    for (size_t i = 0; i < s->isolation.seed_count && !s->has_met; i++) {
+        call(c, &s->isolation.seed[i]);
+    }
+}
+
+static void
+round_run(struct membership *c)
+{
+    const struct isolation *s = &c->search->isolation;
+    const struct view *v = c->view;
+    const struct addr *stopped = isolation_find_stopped_seed(s, v);
+    bool is_isolated = c->self.search != SEARCH_DONE;
+    unsigned round = c->search->rounds++;
+    /* A sole seed may have drained, and return alone. A name can give it two addresses. */
+    unsigned every = is_isolated || s->seed_count <= 2 ? 1 : SEED_CALL_ROUNDS;
+
+    if (c->search->is_first && is_isolated) {
+        c->search->judged_view = 0; /* its wait may end */
+    }
+    if (stopped != NULL && !is_isolated) {
+        call(c, stopped);
+        return;
+    }
+    for (unsigned i = 0; i < s->former_count; i++) {
+        uint16_t at = view_find(v, s->former[i].id);
+        enum member_state state = at == VIEW_NO_NODE ? MEMBER_DEAD : v->node[at].state;
+
+        /* A stopped member probably has the same stale seeds, and may have no files. */
+        if (misses_former(c) ? state >= MEMBER_DEAD : state == MEMBER_LEFT) {
+            call(c, &s->former[i].addr);
+        }
+    }
+    /* SWIM rarely calls seeds once it has a peer. One may be a member's second address. */
+    if (c->search->has_met && s->seed_count > 0 && round % every == 0) {
+        call(c, &s->seed[round / every % s->seed_count]);
+    }
+}
+
+/* -- the end of the isolation ------------------------------------------------------------------ */
+
+/* True while members may still call a node that needs no other one. It waits longer if its last run
+ * had peers that it cannot call itself. */
+static bool
+may_be_called(const struct membership *c)
+{
+    const struct membership_search *s = c->search;
+    bool is_missed = s->had_peers && s->isolation.former_count == 0 && !s->has_met;
+
+    return s->rounds < (is_missed ? membership_scale_up(c, OLD_CALL_ROUNDS) : CALLED_ROUNDS);
+}
+
+static enum member_search
+search_next(struct membership *c)
+{
+    struct membership_search *s = c->search;
+    enum member_search next = isolation_next(&s->isolation, c->view);
+
+    assert(c->self.search != SEARCH_DONE); /* an isolation never begins again */
+    s->is_first |=
+        !settings_has_join(c->settings) || (next == SEARCH_DONE && swim_alive(c->swim) <= 1);
+    return s->is_first ? isolation_next_of_first(c->view, may_be_called(c)) : next;
+}
+
+/* Returns true if a call may find a node that is missing. */
+static bool
+seeds_judge(struct membership *c)
+{
+    struct membership_search *s = c->search;
+    enum cluster_join join =
+        settings_has_join(c->settings) ? isolation_judge_seeds(&s->isolation, c->view) : JOIN_NONE;
+
+    if (c->node != NULL) {
+        atomic_store(&c->node->seeds, join);
+    }
+    s->depends_on_calls = swim_alive(c->swim) > 1 && !membership_has_files(c) &&
+                          !isolation_has_other_seed(&s->isolation, c->view);
+    return join == JOIN_STALE || misses_former(c) ||
+           isolation_find_stopped_seed(&s->isolation, c->view) != NULL;
+}
+
+/* Returns true if this node has got further. */
+static bool
+view_judge(struct membership *c, usec_t now)
+{
+    struct membership_search *s = c->search;
+    uint8_t was = c->self.search;
+    bool misses_some = seeds_judge(c);
+
+    s->judged_view = c->view->number;
+    s->round_at = !misses_some ? 0 : s->round_at != 0 ? s->round_at : now + ROUND_EVERY;
+    c->self.search = was == SEARCH_DONE ? was : (uint8_t)search_next(c);
+    return c->self.search != was;
+}
+
+bool
+membership_search_step(struct membership *c, usec_t now)
+{
+    struct membership_search *s = c->search;
+    bool has_news = false;
+
+    if (s->is_skipped) {
+        return false;
+    }
+    s->has_met |= swim_alive(c->swim) > 1;
+    if (!c->out.view_given) {
+        former_update(c);
+    }
+    if (c->life->stage != STOP_NONE || c->life->has_left) {
+        return false;
+    }
+    if (s->sweep_at != 0 && membership_is_due(c, s->sweep_at, now)) {
+        s->sweep_at = 0;
+        sweep_run(c);
+    }
+    if (s->round_at != 0 && now >= s->round_at) {
+        s->round_at = now + ROUND_EVERY;
+        round_run(c);
+    }
+    if (s->judged_view != c->view->number && view_judge(c, now)) {
+        has_news = c->out.view_stale = true;
+        membership_announce(c, now);
+    }
+    membership_wake_by(c, s->round_at != 0 ? s->round_at : INT64_MAX);
+    return has_news;
+}
+
+bool
+membership_has_met(const struct membership *c)
+{
+    return c->search->has_met;
+}
+
+bool
+membership_depends_on_calls(const struct membership *c)
+{
+    return c->search->depends_on_calls;
+}
