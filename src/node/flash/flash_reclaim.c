@@ -1,4 +1,5 @@
 #include "node/flash/flash_reclaim.h"
+#include "base/num.h"
 #include "node/flash/flash_loss.h"
 #include "node/flash/flash_share.h"
 #include "node/wal/record_convert.h"
@@ -6,11 +7,12 @@
 #include "store/store_flash.h"
 #include "store/store_pools.h"
 
+#include <assert.h>
 #include <math.h>
 
 #define SCAN_BUCKETS  4096u              /* of one step: some milliseconds */
 #define ORPHANS_SHARE 16u                /* of the regions; so many share one scan */
-#define DEBT_SHARE    2u                 /* of the file; the newest values may owe all of it */
+#define DEBT_SHARE    2u                 /* of an account's size; the newest may owe all of it */
 #define CREDIT_RATIO  8                  /* bytes that are rewritten to free one, at most */
 #define CREDIT_MAX    8                  /* regions; writers may wait while they are rewritten */
 #define JOIN_BYTES    (16 * FLASH_ALIGN) /* of values; a smaller block has too much padding */
@@ -96,6 +98,47 @@ scan_step(struct flash_reclaim *r)
         flash_regions_free_empty(g);
     }
     return true;
+}
+
+/* -- the accounts of rewrites ------------------------------------------------------------------ */
+
+static struct flash_reclaim_account *
+victim_account(struct flash_reclaim *r)
+{
+    return r->takes_excess ? &r->excess : &r->ordinary;
+}
+
+/* Returns the bytes among which a victim of this kind is chosen. */
+static int64_t
+victim_choice_bytes(const struct flash_reclaim *r)
+{
+    const struct flash_regions *g = r->block->regions;
+    struct store_pool_set pools;
+    uint64_t bytes = 0;
+
+    if (!r->takes_excess) {
+        return (int64_t)(g->map->shape.regions * g->map->shape.region_bytes);
+    }
+    store_pools_on_flash(g->node->store, STORE_POOL_EXCESS, &pools);
+    for (unsigned i = 0; i < pools.count; i++) {
+        bytes += store_pool_stats(g->node->store, pools.id[i]).flash_bytes;
+    }
+    return (int64_t)bytes;
+}
+
+/* Allows a new victim to rewrite so many bytes.  What the last one has left pays any debt. */
+static void
+account_open(struct flash_reclaim *r, int64_t bytes)
+{
+    int64_t higher =
+        r->ordinary.balance > r->excess.balance ? r->ordinary.balance : r->excess.balance;
+    int64_t left = higher > 0 ? higher : 0;
+
+    assert(r->ordinary.balance <= 0 || r->excess.balance <= 0); /* a surplus lasts for one victim */
+    r->ordinary.balance = num_min_i64(r->ordinary.balance + left, 0);
+    r->excess.balance = num_min_i64(r->excess.balance + left, 0);
+    victim_account(r)->balance += bytes;
+    victim_account(r)->size = victim_choice_bytes(r);
 }
 
 /* -- the victim -------------------------------------------------------------------------------- */
@@ -252,8 +295,7 @@ victim_begin(struct flash_reclaim *r, enum flash_rewrites rewrites)
         return false;
     }
     r->state = compacts ? FLASH_RECLAIM_COMPACTS : FLASH_RECLAIM_EVICTS;
-    r->rewritable = (r->rewritable < 0 ? r->rewritable : 0) +
-                    (int64_t)(share * (double)g->map->shape.region_bytes / 2);
+    account_open(r, (int64_t)(share * (double)g->map->shape.region_bytes / 2));
     r->is_unreadable = false;
     flash_walk_begin(&r->walk, victim);
     double live = region_fullness(g, r->walk.region) * (double)g->map->shape.region_bytes;
@@ -304,11 +346,10 @@ static bool
 value_stays(struct flash_reclaim *r, const struct store_record *value, enum store_stub stub,
             enum flash_rewrites rewrites)
 {
-    const struct live_map_shape *shape = &r->block->regions->map->shape;
-    int64_t left = r->rewritable - (int64_t)flash_value_bytes(value->value.len);
-    uint64_t debt_max =
-        shape->regions * shape->region_bytes / (stub == STORE_STUB_NEWEST ? 1 : DEBT_SHARE);
-    bool may_owe = rewrites >= FLASH_REWRITES_PROMISED && left >= -(int64_t)debt_max;
+    const struct flash_reclaim_account *account = victim_account(r);
+    int64_t left = account->balance - (int64_t)flash_value_bytes(value->value.len);
+    int64_t debt_max = account->size / (stub == STORE_STUB_NEWEST ? 1 : DEBT_SHARE);
+    bool may_owe = rewrites >= FLASH_REWRITES_PROMISED && left >= -debt_max;
 
     if (rewrites == FLASH_REWRITES_ALL &&
         (r->state == FLASH_RECLAIM_COMPACTS || (stub == STORE_STUB_READ && left >= 0) ||
@@ -395,7 +436,7 @@ entries_sort(struct flash_reclaim *r, enum flash_rewrites rewrites)
         span.from = span.end == 0 ? r->walk.entries : span.from;
         span.end = next.offset;
         if (r->state == FLASH_RECLAIM_EVICTS && !is_kept) {
-            int64_t *budget = credit_is_usable(r) ? &r->credit : &r->rewritable;
+            int64_t *budget = credit_is_usable(r) ? &r->credit : &victim_account(r)->balance;
 
             *budget -= (int64_t)flash_value_bytes(entry.value.len);
         }

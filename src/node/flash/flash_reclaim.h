@@ -15,11 +15,16 @@
  * are those of all other pools.  The victim is then the oldest region that frees at least half as
  * much as the average one, so regions of idle, reserved values are left alone.
  *
+ * Invariant: a victim that is chosen for pools above their max adds nothing to the debt of other
+ * pools.  Such a victim frees nothing if its values are promised to stay, and the search then finds
+ * the same values again.  So these victims have their own account.  The size of those pools limits
+ * its debt, and not that of the file.
+ *
  * The victim's directories name its stubs.  If one is unreadable, a scan of the hash table finds
  * them; the same scan removes leftovers.  A node with replicas marks the region as failed instead.
  *
- * All calls: the flash thread.  Tested in t/unit/node/flash/flash_writer.c and
- * t/scenarios/rollouts.py.
+ * All calls: the flash thread.  Tested in t/unit/node/flash/flash_writer.c,
+ * t/unit/node/flash/flash_pools.c and t/scenarios/rollouts.py.
  */
 #pragma once
 #include "node/flash/flash_block.h"
@@ -27,12 +32,20 @@
 
 #define FLASH_RECLAIM_FREE 2u /* regions that are kept free; the last is for rewrites */
 
+/* The rewrites of one kind of victims. */
+struct flash_reclaim_account {
+    int64_t balance; /* bytes that may still be rewritten; negative: a debt */
+    int64_t size;    /* bytes among which its last victim was chosen; they limit the debt */
+};
+
 /* Starts zeroed, except for block. */
 struct flash_reclaim {
     struct flash_block *block; /* empty between the calls */
     struct flash_walk walk;    /* of the victim */
     enum { FLASH_RECLAIM_IDLE, FLASH_RECLAIM_COMPACTS, FLASH_RECLAIM_EVICTS } state;
-    int64_t rewritable;   /* bytes that may still be rewritten; negative: a debt */
+    struct flash_reclaim_account excess;   /* of the victims with takes_excess */
+    struct flash_reclaim_account ordinary; /* of all others */
+
     int64_t credit;       /* further bytes, while the ring changes */
     bool takes_excess;    /* the victim loses only values of pools above their max */
     bool is_unreadable;   /* values of the victim could not be rewritten */

@@ -4,6 +4,7 @@
 #include "flash_rig.h"
 #include "store/store_admin.h"
 #include "store/store_pools.h"
+#include "store/store_replication.h"
 
 #include <criterion/criterion.h>
 
@@ -129,6 +130,95 @@ Test(flash_pools, flood_above_its_max_evicts_only_its_own_values)
     flood(4000, LEN);
     cr_expect_eq(flash_rig_count(&r, 0, 2000), 2000);
     cr_expect_eq(flash_rig_count(&r, FLOOD + flooded - 400, 400), 400);
+}
+
+static void
+touch(uint32_t first, uint32_t count)
+{
+    static uint32_t ttl = 1000;
+    struct store_txn t;
+
+    ttl++;
+    for (uint32_t i = first; i < first + count; i++) {
+        struct slice key = flash_rig_key(&r, i);
+
+        if (flash_rig_count(&r, i, 1) == 1) {
+            store_lock_fields(n.worker->ctx, key, store_hash(key), &t);
+            cr_assert(store_set_expiry(&t, store_seconds(n.worker->ctx) + ttl));
+            store_bump(&t);
+            store_unlock(&t);
+        }
+    }
+}
+
+#define SESSIONS 300u /* the first keys */
+#define PAGES    400u /* of the flood; 3.2 MB */
+
+/* Writes the sessions, the pages, and then cold values until the file has had to make room. The
+ * sessions are touched so often that they stay in the window of eviction. */
+static void
+sessions_outlast_pages(bool touches_pages)
+{
+    flash_rig_put(&r, 0, SESSIONS, LEN);
+    flash_rig_put(&r, SESSIONS, 1500, LEN);
+    flood(PAGES, LEN);
+    flash_rig_put(&r, 2000, 1500, LEN);
+    cr_assert_neq(flash_rig_place(&r, flash_rig_key(&r, 0)), 0);
+    cr_assert_eq(drive_metric(&n, M_EVICTIONS), 0);
+    pools_set("f prefix=k1 max=5%\n");
+    for (uint32_t round = 0; round < 30; round++) {
+        touch(0, round % 2 == 0 ? SESSIONS : 0);
+        touch(FLOOD, touches_pages ? PAGES : 0);
+        flash_rig_put(&r, 4000 + 150 * round, 150, LEN);
+    }
+    cr_expect_leq(use_of(FLOOD), (double)pool_of(FLOOD).max_bytes);
+    cr_expect_eq(flash_rig_count(&r, 0, SESSIONS), SESSIONS);
+}
+
+Test(flash_pools, new_values_above_their_max_cost_other_pools_no_new_value)
+{
+    begin("f prefix=k1\n");
+    sessions_outlast_pages(true);
+}
+
+static bool
+keeps_flood(void *arg, struct slice key, uint64_t hash, bool is_evicted)
+{
+    (void)arg, (void)hash;
+    return key.ptr[1] == '1' && !is_evicted;
+}
+
+Test(flash_pools, copies_above_their_max_cost_other_pools_no_new_value)
+{
+    begin("f prefix=k1\n");
+    store_set_keeper(n.node->store, keeps_flood, NULL);
+    sessions_outlast_pages(false);
+}
+
+Test(flash_pools, new_values_above_their_max_are_not_rewritten_again_and_again)
+{
+    begin("f prefix=k1 max=5%\n");
+    flood(PAGES, LEN);
+    for (uint32_t i = 0; pool_of(FLOOD).evictions == 0; i += 10) {
+        cr_assert_lt(i, 5000);
+        touch(FLOOD, PAGES);
+        flash_rig_put(&r, i, 10, LEN);
+    }
+    int64_t rewrites = drive_metric(&n, M_FLASH_REWRITES);
+
+    cr_expect_leq(rewrites, 6 * PAGES, "%d", (int)rewrites); /* twice, with their neighbours */
+}
+
+Test(flash_pools, pool_above_its_max_keeps_its_few_touched_values)
+{
+    begin("f prefix=k1 max=30%\n");
+    flash_rig_put(&r, 0, 2000, LEN);
+    for (uint32_t i = 0; i < 6000; i += 100) {
+        flood(100, LEN);
+        touch(FLOOD, 200);
+    }
+    cr_expect_gt(pool_of(FLOOD).evictions, 3000);
+    cr_expect_eq(flash_rig_count(&r, FLOOD, 200), 200);
 }
 
 Test(flash_pools, flood_of_small_items_above_its_max_leaves_the_memory_to_values)
