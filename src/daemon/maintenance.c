@@ -7,7 +7,6 @@
 #include "daemon/os/store_team.h"
 #include "daemon/os/thread.h"
 #include "node/core/node.h"
-#include "node/core/regions.h"
 #include "node/replication/copies/copy_keep.h"
 #include "node/replication/resync/ownership.h"
 #include "node/stats/client_load.h"
@@ -158,14 +157,7 @@ maintenance_step(struct maintenance *u)
         u->clients_at = u->now + SLEEP_MAX / 2;
         client_load_report(n, u->now);
     }
-    if (n->wal != NULL && regions_marks_are_due(n, u->now)) {
-        struct store_region_marks marks = store_region_marks(n->store);
-
-        if (marks.mark != 0) {
-            wal_buffer_put_note(n->wal, n->worker_count, REMOVAL_NOTE_MARK_HASH, marks.mark);
-        }
-        wal_buffer_put_note(n->wal, n->worker_count, REMOVAL_NOTE_SINCE_HASH, marks.since);
-    }
+    wal_buffer_put_region_marks(n, u->now);
     history_sample(n, clock_now(), clock_wall());
     maintenance_publish(u, u->ctx);
     return sleep < SLEEP_MIN ? SLEEP_MIN

@@ -373,15 +373,7 @@ server_resume(struct server *srv)
     struct last_run_files files = { .memory = srv->memfile.last_run,
                                     .flash = flash_thread_last_run(srv->flash) };
 
-    if (srv->persist != NULL) {
-        uint64_t last = persist_last_version(srv->persist);
-
-        files.disk = (struct last_run){ .until = last != 0 ? store_time_of(last) : 0,
-                                        .ring = persist_last_ring(srv->persist),
-                                        .is_damaged = persist_was_damaged(srv->persist) };
-        files.saves_votes = true;
-        files.votes = persist_last_votes(srv->persist);
-    }
+    persist_last_run(srv->persist, &files);
     if (files.flash.ring.len > 0) {
         server_keep_ring(srv, files.flash.ring);
     }

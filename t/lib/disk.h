@@ -43,6 +43,7 @@ struct disk {
     /* Power fails after this many more calls; 0: never. Later calls fail with EIO and change
      * nothing, until disk_crash(). */
     uint64_t power;
+    bool     is_off; /* that has happened; setting it also stops the calls of a killed process */
     /* Called before each call, in its thread, to observe or delay it. name may be NULL. */
     void (*hook)(void *arg, enum disk_call call, const char *name, size_t bytes);
     void *hook_arg;
@@ -53,7 +54,6 @@ struct disk {
     /* Private. */
     pthread_mutex_t lock;
     struct rng rng;
-    bool     is_off;
     unsigned age; /* crashes so far; a crash invalidates open files */
     struct disk_body *bodies;
     struct disk_name *names;   /* as calls see them */

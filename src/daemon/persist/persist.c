@@ -10,6 +10,7 @@
 #include "daemon/persist/wal_thread.h"
 #include "daemon/persist/wal_writer.h"
 #include "disk/file_list.h"
+#include "membership/last_run.h"
 #include "node/core/node.h"
 #include "node/wal/wal_buffer.h"
 
@@ -266,16 +267,19 @@ persist_serve(struct persist *p, struct worker_threads *workers, struct err_deta
     return snapshot_thread_start(&snapshots, &p->snapshots, d);
 }
 
-uint64_t
-persist_last_version(const struct persist *p)
+void
+persist_last_run(const struct persist *p, struct last_run_files *files)
 {
-    return p->sum.version;
-}
-
-bool
-persist_was_damaged(const struct persist *p)
-{
-    return p->sum.damaged_bytes > 0;
+    if (p == NULL) {
+        return;
+    }
+    files->disk = (struct last_run){
+        .until = p->sum.version != 0 ? store_time_of(p->sum.version) : 0,
+        .ring = persist_last_ring(p),
+        .is_damaged = p->sum.damaged_bytes > 0,
+    };
+    files->saves_votes = true;
+    files->votes = vote_file_last(p->votes);
 }
 
 bool
@@ -297,12 +301,6 @@ persist_set_ring(struct persist *p, struct slice ring)
         ring_file_set(p->ring, ring);
         persist_wake(p);
     }
-}
-
-struct slice
-persist_last_votes(const struct persist *p)
-{
-    return vote_file_last(p->votes);
 }
 
 void

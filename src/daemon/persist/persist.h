@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+struct last_run_files;
 struct node;
 struct persist;
 struct settings;
@@ -43,19 +44,16 @@ bool persist_is_ready(const struct persist *p);
  * data would be lost. */
 MUST_CHECK err_t persist_serve(struct persist *p, struct worker_threads *workers,
                                struct err_detail *d);
-/* The newest version that the last run left; 0: it left no data. */
-uint64_t persist_last_version(const struct persist *p);
-/* True if the recovery has skipped damaged data. */
-bool persist_was_damaged(const struct persist *p);
+/* Fills in the data directory's part of *files, which is valid until persist_close().  Only for a
+ * cluster's node, after persist_serve().  NULL is allowed for p. */
+void persist_last_run(const struct persist *p, struct last_run_files *files);
 /* True if the node must end because of its disk (on_disk_error=stop). */
 bool persist_wants_stop(const struct persist *p);
 /* Get the ring entries of the last run, and set the current ones (ring_file.h).  The setter
  * allows NULL for p. */
 struct slice persist_last_ring(const struct persist *p);
 void persist_set_ring(struct persist *p, struct slice ring);
-/* Get the votes of the last run, and save new ones (vote_file.h).  Only for a cluster's node, after
- * persist_serve(). */
-struct slice persist_last_votes(const struct persist *p);
+/* Saves votes (vote_file.h).  Only for a cluster's node, after persist_serve(). */
 void persist_set_votes(struct persist *p, struct slice votes, uint64_t number);
 /* Wakes the log writer for an urgent change.  Any thread.  NULL is allowed. */
 void persist_wake(struct persist *p);

@@ -38,7 +38,7 @@ flush_floor_of_store(struct store *s, unsigned key)
 }
 
 uint64_t
-flush_floor_of_disk(const struct disk *d, unsigned key)
+flush_floor_of_disk(const struct host_disk *d, unsigned key)
 {
     struct removal_note note = { .kind = REMOVAL_NOTE_PREFIX };
     uint64_t floor = d->flushed;

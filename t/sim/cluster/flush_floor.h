@@ -4,9 +4,9 @@
 #pragma once
 #include <stdint.h>
 
-struct disk;
+struct host_disk;
 struct store;
 
 /* key is its number. */
 uint64_t flush_floor_of_store(struct store *s, unsigned key);
-uint64_t flush_floor_of_disk(const struct disk *d, unsigned key);
+uint64_t flush_floor_of_disk(const struct host_disk *d, unsigned key);

@@ -47,7 +47,7 @@ write_record(void *arg, const struct store_record *r)
 }
 
 void
-disk_write(struct disk *d, struct store_ctx *c, usec_t now)
+host_disk_write(struct host_disk *d, struct store_ctx *c, usec_t now)
 {
     struct writing w = { .out = &d->records, .notes = &d->removals, .store = store_of(c) };
     uint64_t cursor = 0, later;
@@ -66,7 +66,7 @@ disk_write(struct disk *d, struct store_ctx *c, usec_t now)
 }
 
 void
-disk_read(const struct disk *d, struct store_ctx *c)
+host_disk_read(const struct host_disk *d, struct store_ctx *c)
 {
     struct slice rest = slice_of(d->records.ptr, d->records.len);
     struct removal_note note;
@@ -98,7 +98,7 @@ disk_read(const struct disk *d, struct store_ctx *c)
 }
 
 void
-disk_votes_begin(struct disk *d, struct slice votes, uint64_t number)
+host_disk_votes_begin(struct host_disk *d, struct slice votes, uint64_t number)
 {
     d->next_votes.len = 0;
     sim_need(buf_add(&d->next_votes, votes.ptr, votes.len));
@@ -106,7 +106,7 @@ disk_votes_begin(struct disk *d, struct slice votes, uint64_t number)
 }
 
 uint64_t
-disk_votes_sync(struct disk *d)
+host_disk_votes_sync(struct host_disk *d)
 {
     d->votes.len = 0;
     sim_need(buf_add(&d->votes, d->next_votes.ptr, d->next_votes.len));
@@ -114,11 +114,32 @@ disk_votes_sync(struct disk *d)
 }
 
 void
-disk_fini(struct disk *d)
+host_disk_ring_sync(struct host_disk *d)
+{
+    if (d->next_facts.len > 0) {
+        d->facts.len = 0;
+        sim_need(buf_add(&d->facts, d->next_facts.ptr, d->next_facts.len));
+    }
+}
+
+/* A sync takes up to 5 ms. Now and then a busy disk takes longer, and rarely it hangs. */
+usec_t
+host_disk_sync_time(struct rng *rng, bool is_busy)
+{
+    uint64_t kind = is_busy ? rng_below(rng, 100) : UINT64_MAX;
+    uint64_t msec = kind == 0 ? 4000 : kind < 10 ? 200 : 5;
+
+    return 1 + (usec_t)rng_below(rng, msec * USEC_PER_MSEC);
+}
+
+void
+host_disk_fini(struct host_disk *d)
 {
     buf_free(&d->votes);
     buf_free(&d->next_votes);
     buf_free(&d->records);
     buf_free(&d->removals);
     buf_free(&d->facts);
+    buf_free(&d->next_facts);
+    *d = (struct host_disk){ 0 };
 }

@@ -1,5 +1,6 @@
 #include "host_flash.h"
 #include "coroutine.h"
+#include "host_log.h"
 #include "node/flash/flash_admit.h"
 #include "node/flash/flash_read_impl.h"
 #include "node/flash/flash_save.h"
@@ -287,6 +288,13 @@ load_is_stopping(void *arg)
     return ((const struct host_flash *)arg)->state == THREAD_IS_KILLED;
 }
 
+/* False if the host has a data directory without a ring. */
+static bool
+dir_fits(const struct host *h)
+{
+    return !h->has_disk || h->disk.facts.len > 0 || host_log_has_ring(h);
+}
+
 /* Gives the process its map, and marks the file as open. */
 static void
 run_begin(struct host_flash *f)
@@ -307,7 +315,7 @@ run_begin(struct host_flash *f)
     if (!has_past) {
         f->map->shape = shape;
         f->map->next_sequence = (rng_next(&f->device.rng) >> 16) + 1;
-    } else if (flash_header_is_foreign(&last, &f->header, !h->has_disk || h->disk.facts.len > 0)) {
+    } else if (flash_header_is_foreign(&last, &f->header, dir_fits(h))) {
         f->map->has_leftovers = 1;
     }
     f->closed_at = has_past ? last.closed_at : 0;
@@ -344,7 +352,7 @@ host_flash_open(struct host *h)
     }
     sim_trace(h->world, "node %u: restores %llu values from flash, trust %d, damaged %d", h->index,
               (unsigned long long)f->load.values, (int)f->load.trust, f->load.is_damaged);
-    sim_need(f->load.ring.len == 0 || buf_add(&f->ring, f->load.ring.ptr, f->load.ring.len));
+    sim_need(f->load.ring.len == 0 || buf_add(&h->ring, f->load.ring.ptr, f->load.ring.len));
     f->io_left = 0;
     f->state = THREAD_SLEEPS;
     f->thread = coroutine_new(thread_main, f);
@@ -378,7 +386,7 @@ host_flash_discard(struct host *h)
         return;
     }
     h->ops->discards(h->ops->arg, h);
-    h->flash->ring.len = 0;
+    h->ring.len = 0;
     while (!store_scan_kinds(h->upkeep_ctx, &cursor, 1000, STORE_ANY | STORE_NO_VALUES,
                              record_discard, h->upkeep_ctx)) {
     }
@@ -386,15 +394,6 @@ host_flash_discard(struct host *h)
 }
 
 /* -- the end ----------------------------------------------------------------------------------- */
-
-void
-host_flash_note_ring(struct host *h)
-{
-    if (h->flash) {
-        h->flash->ring.len = 0;
-        sim_need(membership_write_ring(h->control, &h->flash->ring));
-    }
-}
 
 /* A slow device uses up the time for the save. */
 static void
@@ -405,9 +404,8 @@ file_save(struct host_flash *f)
                       ? (usec_t)rng_below(&f->device.rng, 3 * USEC_PER_MSEC)
                       : SAVE_TIME;
 
-    sim_need(f->ring.len == 0 || membership_write_clean_stop(h->control, &f->ring));
     struct flash_save save = { .until = device_now(f) + time,
-                               .ring = slice_of(f->ring.ptr, f->ring.len),
+                               .ring = slice_of(h->ring.ptr, h->ring.len),
                                .in_cluster = h->control != NULL };
 
     if (h->may_die_twice && rng_below(&f->device.rng, KILLED_ONE_IN) == 0) {
@@ -457,7 +455,7 @@ host_flash_will_trust(const struct host *h)
 
     return f->kept &&
            flash_load_plan(&f->header, f->header.owner, f->kept).trust == FLASH_TRUST_ALL &&
-           !flash_header_is_foreign(&f->header, &f->header, !h->has_disk || h->disk.facts.len > 0);
+           !flash_header_is_foreign(&f->header, &f->header, dir_fits(h));
 }
 
 void
@@ -475,6 +473,5 @@ host_flash_close(struct host *h)
     if (h->flash) {
         free(h->flash->map);
         buf_free(&h->flash->load.ring);
-        buf_free(&h->flash->ring);
     }
 }

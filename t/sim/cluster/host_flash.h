@@ -13,11 +13,7 @@
 #include "membership/last_run.h"
 #include "node/flash/flash_load.h"
 #include "sim_device.h"
-
-struct host;
-struct loop;
-
-enum host_end { HOST_STOPS, HOST_IS_KILLED, HOST_LOSES_POWER };
+#include "sim_host.h"
 
 struct host_flash {
     struct host *host;
@@ -31,7 +27,6 @@ struct host_flash {
     struct flash_writer *writer;
     struct flash_load load;
     usec_t closed_at; /* by the last process, or 0 */
-    struct buf ring;  /* to save */
     struct coroutine *thread;
     struct timer resume;
     enum { THREAD_LOADS, THREAD_SLEEPS, THREAD_WORKS, THREAD_ENDS, THREAD_IS_KILLED } state;
@@ -58,8 +53,6 @@ void host_flash_close(struct host *h);
 /* Once the file is left: true if the next start will serve the stubs without a confirmation. */
 bool host_flash_will_trust(const struct host *h);
 
-/* Keeps membership's ring for a clean stop. */
-void host_flash_note_ring(struct host *h);
 /* Removes the records if membership asks for that. */
 void host_flash_discard(struct host *h);
 void host_flash_wake(struct host *h);

@@ -1,33 +1,29 @@
 /*
  * host_life.c - starts and ends the process of a simulated node, and keeps its files.
  */
-#include "sim_host.h"
-#include "base/hash.h"
-#include "cluster/swim.h"
 #include "cluster/view.h"
 #include "gateway/gateway.h"
 #include "host_flash.h"
-#include "membership/membership.h"
-#include "old_release.h"
-#include "node/core/claim_wait.h"
-#include "node/core/reply_writer.h"
+#include "host_log.h"
 #include "node/node_setup.h"
-#include "node/peer/link.h"
-#include "node/peer/peers.h"
-#include "node/session/session.h"
 #include "node/session/worker_turn.h"
 #include "sim_conn.h"
+#include "sim_host.h"
 #include "store/store.h"
 #include "store/store_admin.h"
 #include <assert.h>
-#include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define DISK_EVERY (USEC_PER_SEC / 2) /* a crash loses the changes since the last snapshot */
 #define UPKEEP_EVERY  (1 * USEC_PER_SEC)
 #define TICK_BUDGET 1000u /* items, buckets */
+
+static bool
+host_can_dump(const struct host *h)
+{
+    return h->has_disk && !h->has_log && h->disk_stalled == 0;
+}
 
 void
 host_on_upkeep(void *arg)
@@ -43,9 +39,9 @@ host_on_upkeep(void *arg)
             (void)store_compress(h->upkeep_ctx, TICK_BUDGET);
             next = next / 5 + 1;
         }
-        if (h->has_disk && h->world->now >= h->disk_next) {
+        if (host_can_dump(h) && h->world->now >= h->disk_next) {
             h->disk_next = h->world->now + (h->disk_every != 0 ? h->disk_every : DISK_EVERY);
-            disk_write(&h->disk, h->upkeep_ctx, host_now(h));
+            host_disk_write(&h->disk, h->upkeep_ctx, host_now(h));
             h->ops->saved(h->ops->arg, h);
         }
         if (v) {
@@ -57,6 +53,7 @@ host_on_upkeep(void *arg)
                 loop_hurry(&h->loop[0]);
             }
         }
+        host_log_maintain(h);
         host_drop_views(h);
     }
     timer_set(h->world, &h->maintenance, h->world->now + next);
@@ -79,7 +76,10 @@ host_on_votes_synced(void *arg)
 {
     struct host *h = arg;
 
-    atomic_store(&h->node->votes_saved, disk_votes_sync(&h->disk));
+    if (h->disk_stalled > 0) {
+        return; /* host_stall_disk() repeats it */
+    }
+    atomic_store(&h->node->votes_saved, host_disk_votes_sync(&h->disk));
     loop_hurry(&h->loop[0]);
 }
 
@@ -114,6 +114,9 @@ host_settings(struct host *h)
     host_set(h, "threads", name);
     snprintf(name, sizeof name, "%u", h->weight);
     host_set(h, "weight", name);
+    if (h->has_log) {
+        host_set(h, "data_dir", "disk");
+    }
 }
 
 static void
@@ -132,18 +135,38 @@ host_node_new(struct host *h)
     struct err_detail d = { "" };
 
     while ((h->node = node_new(&h->settings, &facts, host_now(h), &d)) != NULL) {
+        host_log_open(h);
         if (host_flash_open(h)) {
             return;
         }
+        host_log_end(h, HOST_IS_KILLED, (struct slice){ 0 });
         host_node_free(h);
     }
     sim_fail(h->world, "node %u: %s", h->index, d.text);
+}
+
+/* Reads the data directory, once in a run. */
+static void
+host_load(struct host *h)
+{
+    if (h->is_loaded) {
+        return;
+    }
+    h->is_loaded = true;
+    host_log_recover(h);
+    host_disk_read(&h->disk, h->upkeep_ctx);
+    store_date_loaded(h->upkeep_ctx);
+    h->ops->started(h->ops->arg, h);
 }
 
 void
 host_start(struct host *h)
 {
     assert(!h->running);
+    h->awaits_disk = h->has_disk && h->disk_stalled > 0;
+    if (h->awaits_disk) {
+        return;
+    }
     h->runs++;
     h->offset = (usec_t)rng_below(&h->rng, 2 * (uint64_t)h->offset_max + 1) - h->offset_max;
     h->offset += h->offset_base;
@@ -152,7 +175,7 @@ host_start(struct host *h)
     h->able_at = h->up_at = h->started_at = h->world->now;
     h->view_number = 0;
     h->work = (struct membership_progress){ 0 };
-    h->is_up = h->has_served = false;
+    h->is_up = h->has_served = h->is_loaded = false;
     h->strays = (struct ownership_cursor){ 0 };
     h->ring_digest = 0;
     host_settings(h);
@@ -168,9 +191,9 @@ host_start(struct host *h)
     if (h->flash) {
         h->ops->loaded(h->ops->arg, h);
     }
-    disk_read(&h->disk, h->upkeep_ctx);
-    store_date_loaded(h->upkeep_ctx);
-    h->ops->started(h->ops->arg, h);
+    if (!h->has_log || h->fixed > 0 || !settings_has_cluster(&h->settings)) {
+        host_load(h); /* else the recovery needs membership: see host_last_run() */
+    }
     timer_set(h->world, &h->maintenance, h->world->now + UPKEEP_EVERY);
     if (h->weight == 0) {
         sim_gateway_start(h);
@@ -197,30 +220,58 @@ host_drop_conns(struct host *h, bool silent)
     }
 }
 
+static void
+host_dump_last(struct host *h, struct slice clean_stop)
+{
+    struct buf *ring = &h->disk.next_facts;
+
+    host_disk_write(&h->disk, h->upkeep_ctx, host_now(h));
+    h->ops->saved(h->ops->arg, h);
+    sim_need(ring->len == 0 || buf_add(ring, clean_stop.ptr, clean_stop.len));
+    host_disk_ring_sync(&h->disk);
+}
+
+/* Ends all that other hosts and the next start can see of the process. */
+static void
+host_end(struct host *h, enum host_end how)
+{
+    struct buf mark = { 0 };
+
+    if (h->control && (how == HOST_STOPS || h->disk_is_whole)) {
+        sim_need(membership_write_clean_stop(h->control, &mark));
+    }
+    if (h->disk_is_whole && host_can_dump(h)) {
+        host_dump_last(h, slice_of(mark.ptr, mark.len));
+    }
+    sim_need(h->ring.len == 0 || buf_add(&h->ring, mark.ptr, mark.len));
+    host_flash_end(h, how);
+    h->ops->end(h->ops->arg, h, h->has_left);
+    h->running = false;
+    if (!h->gateway) {
+        h->paths->site[h->index].listening = false;
+        h->paths->site[h->index].powered = how != HOST_LOSES_POWER;
+    }
+    host_drop_conns(h, how == HOST_LOSES_POWER);
+    host_log_end(h, how, slice_of(mark.ptr, mark.len));
+    h->disk.next_facts.len = 0;
+    h->disk.votes_number = 0;
+    buf_free(&mark);
+}
+
 void
 host_crash(struct host *h, bool silent)
 {
+    bool stops = h->has_left && !(h->has_disk && h->disk_stalled > 0);
+    enum host_end how = silent ? HOST_LOSES_POWER : stops ? HOST_STOPS : HOST_IS_KILLED;
     struct view *view;
 
+    h->awaits_disk = false;
     if (!h->running) {
         return;
     }
     sim_trace(h->world, "%s %u: ends%s", h->gateway ? "gateway at" : "node", h->index,
               silent ? " without power" : "");
-    if (h->disk_is_whole) {
-        disk_write(&h->disk, h->upkeep_ctx, host_now(h));
-        h->ops->saved(h->ops->arg, h);
-        sim_need(!h->control || h->disk.facts.len == 0 ||
-                 membership_write_clean_stop(h->control, &h->disk.facts));
-    }
-    host_flash_end(h, h->has_left ? HOST_STOPS : silent ? HOST_LOSES_POWER : HOST_IS_KILLED);
-    h->ops->end(h->ops->arg, h, h->has_left);
-    h->running = false;
-    if (!h->gateway) {
-        h->paths->site[h->index].listening = false;
-        h->paths->site[h->index].powered = !silent;
-    }
-    host_drop_conns(h, silent);
+    host_end(h, how);
     for (unsigned i = 0; i < 1 + HOST_WORKERS_MAX; i++) {
         timer_stop(h->world, &h->loop[i].turn);
         timer_stop(h->world, &h->loop[i].wake);
@@ -239,50 +290,87 @@ host_crash(struct host *h, bool silent)
     host_node_free(h);
     view_free(view);
     host_free_views(h);
+    buf_free(&h->ring);
+}
+
+void
+host_wipe(struct host *h)
+{
+    assert(!h->running);
+    host_disk_fini(&h->disk);
+    host_log_free(h);
 }
 
 void
 host_fini(struct host *h)
 {
     host_crash(h, false);
-    disk_fini(&h->disk);
+    host_wipe(h);
     host_flash_free(h);
 }
 
-/* A sync takes up to 5 ms. Now and then the disk is busy, and rarely it hangs. */
-static usec_t
-host_sync_time(struct host *h)
+static void
+host_sync_votes(struct host *h)
 {
-    uint64_t kind = h->disk_is_busy ? rng_below(&h->rng, 100) : UINT64_MAX;
-    uint64_t msec = kind == 0 ? 4000 : kind < 10 ? 200 : 5;
+    timer_hasten(h->world, &h->votes_synced,
+                 h->world->now + host_disk_sync_time(&h->rng, h->disk_is_busy));
+}
 
-    return 1 + (usec_t)rng_below(&h->rng, msec * USEC_PER_MSEC);
+void
+host_stall_disk(struct host *h, bool on)
+{
+    sim_trace(h->world, "node %u: its data directory %s", h->index, on ? "hangs" : "answers");
+    h->disk_stalled = on ? h->disk_stalled + 1 : h->disk_stalled - 1;
+    if (h->disk_stalled > 0) {
+        return;
+    }
+    host_log_go_on(h);
+    host_disk_ring_sync(&h->disk);
+    if (h->running && h->disk.votes_number > atomic_load(&h->node->votes_saved)) {
+        host_sync_votes(h);
+    }
+    if (h->awaits_disk) {
+        host_start(h);
+    }
 }
 
 void
 host_save_votes(struct host *h, struct slice votes, uint64_t number)
 {
-    disk_votes_begin(&h->disk, votes, number);
-    timer_hasten(h->world, &h->votes_synced, h->world->now + host_sync_time(h));
+    host_log_save_votes(h, votes, number);
+    if (!h->has_log) {
+        host_disk_votes_begin(&h->disk, votes, number);
+        host_sync_votes(h);
+    }
 }
 
 void
 host_save_ring(struct host *h, struct slice ring)
 {
-    h->disk.facts.len = 0;
-    sim_need(!h->has_disk || buf_add(&h->disk.facts, ring.ptr, ring.len));
-    host_flash_note_ring(h);
+    h->ring.len = 0;
+    sim_need(buf_add(&h->ring, ring.ptr, ring.len));
+    host_log_save_ring(h, ring);
+    if (h->has_disk && !h->has_log) {
+        h->disk.next_facts.len = 0;
+        sim_need(buf_add(&h->disk.next_facts, ring.ptr, ring.len));
+    }
+    if (host_can_dump(h)) {
+        host_disk_ring_sync(&h->disk);
+    }
 }
 
 struct last_run_files
 host_last_run(struct host *h)
 {
-    const struct disk *d = &h->disk;
-
-    return (struct last_run_files){
-        .disk = { .until = d->until,
-                  .ring = slice_of(d->facts.ptr, d->until > 0 ? d->facts.len : 0) },
+    const struct host_disk *d = &h->disk;
+    struct last_run_files files = {
+        .disk = { .until = d->until, .ring = slice_of(d->facts.ptr, d->facts.len) },
         .flash = host_flash_last_run(h),
+        .saves_votes = h->has_disk,
         .votes = slice_of(d->votes.ptr, d->votes.len),
     };
+
+    host_load(h);
+    host_log_last_run(h, &files);
+    return files;
 }

@@ -4,6 +4,7 @@
 #include "cluster/view.h"
 #include "gateway/gateway.h"
 #include "host_flash.h"
+#include "host_log.h"
 #include "membership/membership.h"
 #include "old_release.h"
 #include "node/core/claim_wait.h"
@@ -264,6 +265,7 @@ worker_loop_turn(struct loop *l)
         loop_work(l);
     }
     host_flash_receive(l);
+    host_log_receive(l);
     if (l->worker->peers) {
         bool is_due = peers_due(l->worker->peers) <= host_now(h);
         uint64_t view = atomic_load(&l->worker->view_seen);
@@ -297,6 +299,7 @@ worker_loop_turn(struct loop *l)
         timer_hasten(h->world, &l->wake, at < h->world->now + 500 ? h->world->now + 500 : at);
     }
     host_flash_submit(l);
+    host_log_submit(l);
     loop_sweep(l);
     if (gateway_inbox_has_state(&h->node->inbox)) {
         loop_hurry(&h->loop[0]);

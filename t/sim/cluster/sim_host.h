@@ -30,11 +30,14 @@ struct membership;
 struct membership_out;
 struct host;
 struct host_flash;
+struct host_log;
 struct host_packet;
 struct link;
 struct store_ctx;
 struct view;
 struct view_old;
+
+enum host_end { HOST_STOPS, HOST_IS_KILLED, HOST_LOSES_POWER };
 
 /* Callbacks to the simulation, shared by all hosts. */
 struct host_ops {
@@ -43,7 +46,7 @@ struct host_ops {
     void (*ring)(void *arg, struct host *h);
     /* This host's process is about to end; in_peace: it stopped gracefully. */
     void (*end)(void *arg, struct host *h, bool in_peace);
-    /* This host has written its snapshot. */
+    /* This host has written its snapshot. Not with has_log. */
     void (*saved)(void *arg, struct host *h);
     /* This host's process has started, and has read its snapshot. */
     void (*started)(void *arg, struct host *h);
@@ -106,7 +109,13 @@ struct host {
     bool has_many_links; /* a worker walks them only for a timer or a view, as link_io.c does */
     bool has_disk;     /* it keeps its records across restarts */
     bool disk_is_busy; /* some syncs of its votes are slow */
-    struct disk disk;
+    bool has_log;      /* with has_disk: it has the daemon's files (host_log.h), not `disk` */
+    struct host_disk disk;
+    struct host_log *log;
+    struct buf ring;       /* the last that it saved, for the flash file or the memory file */
+    unsigned disk_stalled; /* number of active faults that block its data directory */
+    bool awaits_disk;      /* host_start() is put off until those end */
+    bool is_loaded;        /* this run has read its data directory */
     struct host_flash *flash; /* NULL: it has no flash file */
     bool may_die_twice;       /* it may be killed while it saves or loads that file */
     struct keyring keys; /* its keyring file; count 0: no encryption */
@@ -158,11 +167,16 @@ void host_crash(struct host *h, bool silent);
 void host_leave(struct host *h, bool for_good);
 /* Gives it other seeds, as a name that follows the machines does; also for its next start. */
 void host_set_seeds(struct host *h, uint32_t seed_set);
+/* Empties the data directory and the memory file of a host that does not run. */
+void host_wipe(struct host *h);
 void host_fini(struct host *h);
 
 /* Begin (on) or end a fault. */
 void host_stop(struct host *h, bool on);
 void host_stall(struct host *h, bool on);
+/* Every call to the data directory hangs. Meanwhile a graceful stop ends like a kill, as at the
+ * daemon's deadline. host_start() takes effect only afterwards, unless host_crash() cancels it. */
+void host_stall_disk(struct host *h, bool on);
 
 usec_t host_now(const struct host *h);
 bool host_is_able(const struct host *h);

@@ -123,8 +123,7 @@ machine_init(struct region *r, unsigned index, unsigned workers)
 void
 machine_wipe(struct machine *m)
 {
-    disk_fini(&m->host.disk);
-    m->host.disk = (struct disk){ 0 };
+    host_wipe(&m->host);
     if (m->region->has_flash) {
         host_flash_free(&m->host);
         host_flash_new(&m->host, FLASH_BYTES);
