@@ -371,28 +371,6 @@ host_flash_last_run(const struct host *h)
              : (struct last_run){ 0 };
 }
 
-static void
-record_discard(void *arg, const struct store_record *r)
-{
-    store_leave_over(arg, r->key);
-}
-
-void
-host_flash_discard(struct host *h)
-{
-    uint64_t cursor = 0;
-
-    if (!h->flash || !membership_discards(h->control)) {
-        return;
-    }
-    h->ops->discards(h->ops->arg, h);
-    h->ring.len = 0;
-    while (!store_scan_kinds(h->upkeep_ctx, &cursor, 1000, STORE_ANY | STORE_NO_VALUES,
-                             record_discard, h->upkeep_ctx)) {
-    }
-    membership_has_discarded(h->control);
-}
-
 /* -- the end ----------------------------------------------------------------------------------- */
 
 /* A slow device uses up the time for the save. */

@@ -53,8 +53,6 @@ void host_flash_close(struct host *h);
 /* Once the file is left: true if the next start will serve the stubs without a confirmation. */
 bool host_flash_will_trust(const struct host *h);
 
-/* Removes the records if membership asks for that. */
-void host_flash_discard(struct host *h);
 void host_flash_wake(struct host *h);
 /* True if the caller is the flash thread of this host. */
 bool host_flash_is_caller(const struct host *h);

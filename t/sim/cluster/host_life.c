@@ -5,6 +5,7 @@
 #include "gateway/gateway.h"
 #include "host_flash.h"
 #include "host_log.h"
+#include "host_memfile.h"
 #include "node/node_setup.h"
 #include "node/session/worker_turn.h"
 #include "sim_conn.h"
@@ -117,6 +118,9 @@ host_settings(struct host *h)
     if (h->has_log) {
         host_set(h, "data_dir", "disk");
     }
+    if (h->has_memfile) {
+        host_set(h, "memory_file", "memory");
+    }
 }
 
 static void
@@ -131,10 +135,12 @@ host_node_free(struct host *h)
 static void
 host_node_new(struct host *h)
 {
-    static const struct process_info facts = { .event_library = "none" };
+    struct process_info facts = { .event_library = "none" };
     struct err_detail d = { "" };
 
+    host_memfile_open(h, &facts);
     while ((h->node = node_new(&h->settings, &facts, host_now(h), &d)) != NULL) {
+        host_memfile_take_up(h);
         host_log_open(h);
         if (host_flash_open(h)) {
             return;
@@ -287,6 +293,7 @@ host_crash(struct host *h, bool silent)
     h->gateway = NULL;
     view = atomic_load(&h->node->view);
     store_ctx_free(h->upkeep_ctx);
+    host_memfile_end(h, how);
     host_node_free(h);
     view_free(view);
     host_free_views(h);
@@ -299,6 +306,7 @@ host_wipe(struct host *h)
     assert(!h->running);
     host_disk_fini(&h->disk);
     host_log_free(h);
+    host_memfile_free(h);
 }
 
 void
@@ -359,12 +367,24 @@ host_save_ring(struct host *h, struct slice ring)
     }
 }
 
+void
+host_discard(struct host *h)
+{
+    if (membership_discards(h->control)) {
+        h->ops->discards(h->ops->arg, h);
+        h->ring.len = 0;
+        host_memfile_discard(h);
+        membership_has_discarded(h->control);
+    }
+}
+
 struct last_run_files
 host_last_run(struct host *h)
 {
     const struct host_disk *d = &h->disk;
     struct last_run_files files = {
         .disk = { .until = d->until, .ring = slice_of(d->facts.ptr, d->facts.len) },
+        .memory = host_memfile_last_run(h),
         .flash = host_flash_last_run(h),
         .saves_votes = h->has_disk,
         .votes = slice_of(d->votes.ptr, d->votes.len),

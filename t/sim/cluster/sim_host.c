@@ -348,7 +348,7 @@ main_loop_turn(struct loop *l)
     if (h->control) {
         struct membership_progress work;
 
-        host_flash_discard(h);
+        host_discard(h);
         membership_progress_get(h->node, &work);
         if (memcmp(&work, &h->work, sizeof work) != 0) {
             atomic_store(&h->node->gap, 0);

@@ -31,6 +31,7 @@ struct membership_out;
 struct host;
 struct host_flash;
 struct host_log;
+struct host_memfile;
 struct host_packet;
 struct link;
 struct store_ctx;
@@ -54,7 +55,7 @@ struct host_ops {
     void (*loaded)(void *arg, struct host *h);
     /* With flash: this host's process changes its file no more. end() follows. */
     void (*closed)(void *arg, struct host *h);
-    /* With flash: this host is about to give up the records that its clean stop had saved. */
+    /* This host is about to give up the records that its clean stop had saved. */
     void (*discards)(void *arg, struct host *h);
     /* A complete frame is about to be sent on a data link (is_answer: by the serving side). The
      * callback may change it in place, including the header. Returns how many times to send it.
@@ -116,6 +117,8 @@ struct host {
     unsigned disk_stalled; /* number of active faults that block its data directory */
     bool awaits_disk;      /* host_start() is put off until those end */
     bool is_loaded;        /* this run has read its data directory */
+    bool has_memfile; /* see host_memfile.h; not with has_disk or flash, and not for a witness */
+    struct host_memfile *memfile;
     struct host_flash *flash; /* NULL: it has no flash file */
     bool may_die_twice;       /* it may be killed while it saves or loads that file */
     struct keyring keys; /* its keyring file; count 0: no encryption */
@@ -170,6 +173,8 @@ void host_set_seeds(struct host *h, uint32_t seed_set);
 /* Empties the data directory and the memory file of a host that does not run. */
 void host_wipe(struct host *h);
 void host_fini(struct host *h);
+/* Removes the records of its memory file or flash file, if membership asks for that. */
+void host_discard(struct host *h);
 
 /* Begin (on) or end a fault. */
 void host_stop(struct host *h, bool on);
