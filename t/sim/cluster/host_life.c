@@ -16,9 +16,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define DISK_EVERY (USEC_PER_SEC / 2) /* a crash loses the changes since the last snapshot */
-#define UPKEEP_EVERY  (1 * USEC_PER_SEC)
-#define TICK_BUDGET 1000u /* items, buckets */
+#define DISK_EVERY   (USEC_PER_SEC / 2) /* a crash loses the changes since the last snapshot */
+#define UPKEEP_EVERY (1 * USEC_PER_SEC)
+#define TICK_BUDGET  1000u /* items, buckets */
 
 static bool
 host_can_dump(const struct host *h)

@@ -132,7 +132,7 @@ thread_free(struct host_thread *t)
     free(t);
 }
 
-/* Returns the host's thread whose timer would run first. */
+/* Returns the host's thread with the earliest timer. */
 static struct host_thread *
 thread_next(const struct host *h)
 {
