@@ -29,7 +29,7 @@ services:
   # The one address for clients.  It is no member of the cluster, and follows a failover by itself.
   # Other services connect to gateway:11211.
   gateway:
-    image: magpie:0.5.0
+    image: magpie:0.6.0
     pull_policy: never
     depends_on: [node]
     restart: unless-stopped

@@ -2,7 +2,7 @@
 services:
   node:
     build: {context: ../.., dockerfile: contrib/container/Containerfile}
-    image: magpie:0.5.0
+    image: magpie:0.6.0
     pull_policy: never
     restart: unless-stopped
     # Longer than twice drain_timeout.

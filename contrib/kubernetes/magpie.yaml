@@ -134,7 +134,7 @@ spec:
             matchLabels: {app: magpie}
       initContainers:
         - name: find-zone
-          image: "magpie:0.5.0"
+          image: "magpie:0.6.0"
           imagePullPolicy: IfNotPresent
           command: [find-zone, /run/magpie-account, magpie-nodes, $(MACHINE)]
           env:
@@ -159,7 +159,7 @@ spec:
             - {name: magpie-account, mountPath: /run/magpie-account, readOnly: true}
       containers:
         - name: magpied
-          image: "magpie:0.5.0"
+          image: "magpie:0.6.0"
           imagePullPolicy: IfNotPresent
           command: [wait-for-seeds, with-zone, magpied]
           env:

@@ -16,7 +16,7 @@
 %endif
 
 Name:           magpie
-Version:        0.5.0
+Version:        0.6.0
 Release:        1%{?dist}
 Summary:        Memcached-compatible cache that forms a cluster
 License:        MIT
