@@ -15,10 +15,16 @@ import tap  # noqa: E402
 from server import PROGRAM, wait_until  # noqa: E402
 
 
+def source_file(path):
+    return pathlib.Path(releases.SOURCE, path).read_text()
+
+
 def released_names_remain():
     build = os.path.dirname(PROGRAM)
     wanted = {(version, kind): names for version in releases.RELEASES
               for kind, names in released_names.stored(version).items()}
+    if b"built without libpcap" in pathlib.Path(build, "magpiectl").read_bytes():
+        wanted = {key: names for key, names in wanted.items() if key[1] != released_names.SHADOW}
     missing = {key: set(names) for key, names in wanted.items()}
 
     def all_are_found(found):
@@ -29,8 +35,7 @@ def released_names_remain():
 
     with tempfile.TemporaryDirectory(prefix="magpie-root-") as root:
         releases.run(["make", "install", "DESTDIR=" + root], build)
-        all_are_found(released_names.at_rest(
-            build, root, lambda path: pathlib.Path(releases.SOURCE, path).read_text()))
+        all_are_found(released_names.at_rest(build, root, source_file))
     with released_names.running(build, list(releases.RELEASES)[-1]) as ask:
         wait_until(lambda: all_are_found(ask()))
     for (version, kind), names in missing.items():
@@ -38,5 +43,18 @@ def released_names_remain():
                (len(wanted[version, kind]), kind, version), "missing:\n" + "\n".join(sorted(names)))
 
 
+def released_levels_get_no_further_capability():
+    """A node of the release announces the level too, and would be sent what it cannot read."""
+    def level(capability):
+        return int(capability.rpartition(" ")[2])
+
+    released = {name for version in releases.RELEASES
+                for name in released_names.stored(version)["capabilities"]}
+    last = max(map(level, released))
+    added = released_names.capabilities(source_file) - released
+    tap.is_(sorted(name for name in added if level(name) <= last), [],
+            "each new capability has a level above %d" % last)
+
+
 if __name__ == "__main__":
-    tap.run([released_names_remain])
+    tap.run([released_names_remain, released_levels_get_no_further_capability])

@@ -545,6 +545,9 @@ def chart_of_a_later_release_upgrades(kubectl, top, version, commit):
     values = "persistence.enabled=true,flash.enabled=true,gateway.enabled=true"
     if version in since("0.4.0"):
         values += ",replicas=3,pools.shop.prefixes={shop:},pools.shop.reserve=20%"
+    if version in since("0.5.0"):
+        values += (",pools.shop.refill=300ms,pools.shop.regions=writes,auth.enabled=true,region=eu,"
+                   "regions.us=us.example.com:11211,regionSecret=mine")
     for how, more in (("given", []), ("reused", ["--reuse-values"])):
         release = Release(kubectl, top, how + "-" + commit, os.path.join(old, CHART), values)
         before = release.spec()["volumeClaimTemplates"]

@@ -1,7 +1,8 @@
 """Collects the names that a build offers to programs, and reads those of the releases.
 
 Names are options, settings, commands, subcommands, keys of stats, metrics, routes, JSON members,
-alerts, chart values and installed files. Numbers and node IDs inside a name count as one.
+alerts, findings, exit codes, capabilities, chart values and installed files. Numbers and node IDs
+inside a name count as one.
 t/data/names/VERSION.txt has the names that a release has added, below a heading for each kind.
 """
 
@@ -14,17 +15,20 @@ import re
 import subprocess
 import tempfile
 
+import captures
 import flash_files
 import releases
 import tenants
 import web
-from cluster import AGREE, Cluster
-from server import exits, wait_until
+from cluster import AGREE, Cluster, free_ports
+from regions import Regions
+from server import Server, exits, wait_until
 
 FOLDER = pathlib.Path(releases.SOURCE, "t/data/names")
 GROUPS = ("", "settings", "items", "slabs", "sizes", "conns", "metrics", "cluster", "ring", "peers",
           "persist", "latency", "hotkeys", "node", "compression", "history", "gateways", "flash",
-          "extstore", "sizing", "clients", "slow", "prefixes", "apps", "local", "pools", "totals")
+          "extstore", "sizing", "clients", "slow", "prefixes", "apps", "local", "pools", "totals",
+          "findings", "regions")
 REQUESTS = [("PUT", "/put", {"key": "web", "value": "x", "ttl": 1000}), ("GET", "/get/web", None),
             ("POST", "/set?key=web&value=y", None), ("GET", "/where/web", None),
             ("DELETE", "/delete/web", None), ("GET", "/get/web", None), ("GET", "/cluster", None),
@@ -41,12 +45,30 @@ BY_CHANCE = re.compile(r"\b(delay|client)_\d|\.delay\.|magpie_app_delay_|\.miss_
 LATER_PATHS = {
     "0.3.0": ["/prefixes"],
     "0.4.0": ["/pools", "/health/ready", "/explain/user:1", "/explain/web", "/explain?key=never",
-              "/get?key=user:1&peek=1"]}
+              "/get?key=user:1&peek=1"],
+    "0.5.0": ["/findings"]}
 LATER_SUBCOMMANDS = {
     "0.3.0": ["gateways", "prefixes", "keys user:1", "delete --prefix none:", "backup FILE",
               "inspect FILE", "restore FILE", "config get replicas"],
     "0.4.0": ["pools", "explain user:1", "explain ctl", "explain never",
-              "delete --prefix none: --no-count"]}
+              "delete --prefix none: --no-count"],
+    "0.5.0": ["regions"]}
+REGION_REQUESTS = [("GET", "/stats?of=regions", None)]
+REGION_SUBCOMMANDS = ["regions --wait 60"]
+# These run in this order in an empty folder, without a server.
+SETUP_SUBCOMMANDS = "init cache 127.0.0.1", "install cache/operator", "install cache/node 127.0.0.1"
+# Commands for the exit codes that need no root. They run in an empty folder. SERVER is a node, PORT
+# its port, and FREE a port without a server.
+EXITS = ("magpied --version", "magpied --no-such-option", "magpied -p abc",
+         "magpied -u root -l 127.0.0.1 -p PORT",
+         "magpied -u root -l 127.0.0.1 -p FREE --log-file=none/log",
+         "magpied -u root -l 127.0.0.1 -p FREE --auth-file=none",
+         "magpiectl -s SERVER status", "magpiectl -s SERVER get never",
+         "magpiectl -s SERVER no-such-verb", "magpiectl -s 127.0.0.1:FREE get never",
+         "magpiectl -s SERVER sync-status --wait 60", "magpiectl config check none",
+         "magpiectl init", "magpiectl install none", "magpie-bench --help",
+         "magpie-bench --no-such-option", "magpie-bench -s 127.0.0.1:FREE")
+SHADOW = "JSON members of shadow"
 POOLS = "accounts prefix=user: reserve=10% max=50% users=shop readers=guest\n"
 
 
@@ -142,6 +164,45 @@ def ctl_members(node, folder, subcommands, backup):
     return found
 
 
+def setup_members(folder):
+    found = set()
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as top:
+        for words in SETUP_SUBCOMMANDS:
+            text = subprocess.check_output(
+                [os.path.join(folder, "magpiectl"), "--json", *words.split()], cwd=top,
+                env={"HOME": top, "DESTDIR": top}, timeout=AGREE)
+            found |= set(members(json.loads(text), words + " "))
+    return found
+
+
+def migration_members(folder):
+    """Returns {kind: names} of takeover, report and shadow. A build may lack the last one."""
+    program = os.path.join(folder, "magpied")
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as top, Server(program=program) as old, \
+            Cluster(1, program=program) as cluster:
+        node, capture = cluster.node(0), pathlib.Path(top, "capture")
+        cluster.rest()
+        use(old)
+        capture.write_bytes(captures.pcap(captures.Flow(40000).whole(b"get user:1\r\n")))
+        replayed = ctl_members(node, folder, ["shadow FILE"], str(capture))  # a takeover ends that
+        found = ctl_members(node, folder, ["takeover FILE --move true"], "127.0.0.1:%d" % old.port)
+        found |= ctl_members(node, folder, ["report FILE"], top + "/report")
+        return {"JSON members of takeover and report": found, SHADOW: replayed}
+
+
+def exit_codes(node, folder):
+    """Each command of EXITS with its code."""
+    found, free = set(), str(free_ports(1)[0])
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as top:
+        for line in EXITS:
+            program, *words = (line.replace("SERVER", "127.0.0.1:PORT")
+                               .replace("PORT", str(node.port)).replace("FREE", free).split())
+            done = subprocess.run([os.path.join(folder, program), *words], cwd=top, check=False,
+                                  stdin=subprocess.DEVNULL, capture_output=True, timeout=2 * AGREE)
+            found.add("%s: %d" % (line, done.returncode))
+    return found
+
+
 def files(root):
     """Names each file with its own folder only, since configure may move the folders above."""
     return {os.path.join(os.path.basename(folder), name)
@@ -174,6 +235,11 @@ def documented(page):
     return found
 
 
+def capabilities(read):
+    """Each capability of members with its protocol level, as "CAN_OFFERS = 2"."""
+    return set(re.findall(r"^ +(CAN_\w+ = \d+)", read("src/types/member_level.h"), re.M))
+
+
 def at_rest(folder, root, read):
     """The names that need no server. read() returns the text of a file of the source tree."""
     return {"options and subcommands": options(folder),
@@ -182,6 +248,8 @@ def at_rest(folder, root, read):
             "documented statistics": documented(read("doc/statistics.md")),
             "alerts and recording rules": set(re.findall(
                 r"- (?:alert|record): (\S+)", read("contrib/monitoring/magpie.rules.yml"))),
+            "findings": set(re.findall(r"^FINDING\((\w+)", read("src/types/findings.def"), re.M)),
+            "capabilities": capabilities(read),
             "chart values": chart_values(read("contrib/helm/magpie/values.yaml"))}
 
 
@@ -197,13 +265,34 @@ def is_ready(server):
                                                             b"columns" not in history)
 
 
+def region_names(node, folder):
+    """Returns {kind: names} of a node in a region that is in sync."""
+    def of_regions(names):
+        return {name for name in names if "region" in name}
+
+    return {"keys of stats of a region": of_regions(statistics(node)),
+            "metrics of a region": of_regions(metrics(node)),
+            "JSON members of a region": http_members(node, REGION_REQUESTS) |
+            ctl_members(node, folder, REGION_SUBCOMMANDS, "")}
+
+
+def apart(folder):
+    """Returns {kind: names} of the kinds that 0.5.0 has added. They need servers of their own."""
+    with Regions("eu", "us", program=os.path.join(folder, "magpied"), http="127.0.0.1:0") as r:
+        node = r["eu"].node(0)
+        return {**region_names(node, folder), **migration_members(folder),
+                "JSON members of init and install": setup_members(folder),
+                "exit codes": exit_codes(node, folder)}
+
+
 @contextlib.contextmanager
 def running(folder, version):
     """Runs the programs of a folder as a cluster of two with disks. If they are of 0.3.0 or later,
     one node has flash, there is a gateway, and most commands count as slow. From 0.4.0 on, there
-    is a pool with tenants. Yields a function that uses the cluster and returns the names that it
-    shows; sampled ones may take several calls."""
-    is_recent, has_pools = (version in releases.since(first) for first in ("0.3.0", "0.4.0"))
+    is a pool with tenants. From 0.5.0 on, apart() adds its names. Yields a function that uses
+    the cluster and returns the names that it shows; sampled ones may take several calls."""
+    is_recent, has_pools, has_regions = (version in releases.since(first)
+                                         for first in ("0.3.0", "0.4.0", "0.5.0"))
     requests = REQUESTS + [("GET", path, None) for path in added_until(version, LATER_PATHS)]
     subcommands = *SUBCOMMANDS, *added_until(version, LATER_SUBCOMMANDS)
     program, slow = os.path.join(folder, "magpied"), ["--slow-log=100us"] * is_recent
@@ -225,9 +314,10 @@ def running(folder, version):
                                     for n in range(100)}, [cluster.node(1)])
         cluster.rest()
         wait_until(lambda: all(map(is_ready, asked)), AGREE)
+        once = apart(folder) if has_regions else {}
 
         def ask():
-            found = collections.defaultdict(set)
+            found = collections.defaultdict(set, once)
             for server, suffix in asked.items():
                 use(server)
                 found["keys of stats" + suffix] |= statistics(server)

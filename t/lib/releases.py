@@ -12,7 +12,8 @@ import tempfile
 import tap
 
 # Oldest first.
-RELEASES = {"0.1.0": "7fc4999", "0.2.0": "5a675a3", "0.3.0": "0e0ffd85", "0.4.0": "c109f8ee"}
+RELEASES = {"0.1.0": "7fc4999", "0.2.0": "5a675a3", "0.3.0": "0e0ffd85", "0.4.0": "c109f8ee",
+            "0.5.0": "c506e77f"}
 LAST = list(RELEASES.values())[-1]
 SOURCE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
@@ -72,3 +73,8 @@ def root_of(commit):
 def magpied(commit):
     """The path of a commit's server. Its other programs are in the same folder."""
     return os.path.join(root_of(commit), "usr/local/bin/magpied")
+
+
+def magpiectl(commit):
+    """The path of a commit's tool."""
+    return os.path.join(os.path.dirname(magpied(commit)), "magpiectl")

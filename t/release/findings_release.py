@@ -12,13 +12,14 @@ import tap  # noqa: E402
 import tenants  # noqa: E402
 import verdicts  # noqa: E402
 from changes import roll, says  # noqa: E402
-from cluster import Cluster  # noqa: E402
+from cluster import Cluster, poll  # noqa: E402
 from server import PROGRAM  # noqa: E402
 from verdicts import check, shows  # noqa: E402
 
 
 def older_node_is_not_healthy():
-    for version, commit in releases.RELEASES.items():
+    for version in "0.1.0", "0.2.0", "0.3.0", "0.4.0":
+        commit = releases.RELEASES[version]
         with Cluster(2, "-t", "1", program=releases.magpied(commit), http="127.0.0.1:0") as c:
             c.more["program"] = PROGRAM
             roll(c, [0])
@@ -31,6 +32,17 @@ def older_node_is_not_healthy():
             check(verdicts.status(c.node(1))["health"] != "ok", f"status at {version}")
             roll(c, [1])
             shows(c.node(0), gone="older_release versions_differ")
+
+
+def later_release_is_checked_in_full():
+    """From 0.5.0 on, a node reports its own findings, and reads those of this build."""
+    for version, commit in releases.since("0.5.0").items():
+        with Cluster(2, "-t", "1", program=releases.magpied(commit), http="127.0.0.1:0") as c:
+            c.more["program"] = PROGRAM
+            roll(c, [0])
+            for node in c.running():
+                shows(node, "versions_differ", gone="older_release not_checked")
+            check(poll(lambda: verdicts.status(c.node(0))["health"] == "ok"), f"ok with {version}")
 
 
 def node_of_0_3_holds_back_tenants_and_settings():
@@ -61,6 +73,7 @@ def node_and_gateway_of_0_4_are_judged():
 if __name__ == "__main__":
     for release in releases.RELEASES.values():
         releases.magpied(release)  # may skip all
-    verdicts.run([older_node_is_not_healthy, node_of_0_3_holds_back_tenants_and_settings,
-                  node_and_gateway_of_0_4_are_judged], at_once=1)
+    verdicts.run([older_node_is_not_healthy, later_release_is_checked_in_full,
+                  node_of_0_3_holds_back_tenants_and_settings, node_and_gateway_of_0_4_are_judged],
+                 at_once=1)
     tap.done()
