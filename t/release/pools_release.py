@@ -22,6 +22,7 @@ from server import PROGRAM, program_exists  # noqa: E402
 from tenants import User  # noqa: E402
 
 POOLS = pathlib.Path(releases.SOURCE, "t/data/format-1.pools").read_bytes().decode()
+LATER_POOLS = pathlib.Path(releases.SOURCE, "t/data/format-2.pools").read_bytes().decode()
 OLD = {version: releases.magpied(commit) for version, commit in releases.since("0.4.0").items()}
 # A key, its pool, the tenants that may write it, and those that may only read it.
 KEYS = [(b"shop", "default", "rest", "guest"),
@@ -81,6 +82,31 @@ def file_keeps_its_meaning():
             args = *f.options, "--require-login=no"
             with Node(0, *args, program=program) as old, Node(0, *args) as new:
                 check(new, shares(old), f"the file of {version}")
+
+
+def options_of_refill_and_regions_keep_their_meaning():
+    """After the restart, the nodes ask for different pools. So only the saved ones can apply."""
+    for version in releases.since("0.5.0"):
+        with tenants.files(LATER_POOLS) as f, Cluster(1, **f.settings) as new, \
+                Cluster(2, "-t", "1", program=OLD[version], data_dir=f"{f.folder}/data%d",
+                        **f.settings) as c:
+            def options(node):
+                return {name: row for name, row in shares(node).items() if name.endswith("options")}
+
+            sync(c)
+            sync(new)
+            before = options(c.node(0))
+            tap.ok(all(word in str(before) for word in ("refill=", "regions=", "lag=")),
+                   f"{version} shows the options", before)
+            tap.is_(options(new.node(0)), before, "this build reads the same from the file")
+            tap.is_(c.end(), "", "all nodes end")
+            c.more["program"] = PROGRAM
+            f.change(LATER_POOLS + "further prefix=further\n")
+            for index in range(2):
+                c.restart(index, pools_file=None if index else f.pools)
+            c.agree()
+            sync(c)
+            tap.is_([options(node) for node in c.running()], [before] * 2, "and from its disks")
 
 
 def saved_pools_stay_in_force():
@@ -171,6 +197,7 @@ def older_gateway_misses_at_once_in_a_pool_with_refill():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([file_keeps_its_meaning, saved_pools_stay_in_force,
-             upgrade_keeps_keys_shares_and_rights, key_prefix_needs_nothing_of_the_nodes,
+    tap.run([file_keeps_its_meaning, options_of_refill_and_regions_keep_their_meaning,
+             saved_pools_stay_in_force, upgrade_keeps_keys_shares_and_rights,
+             key_prefix_needs_nothing_of_the_nodes,
              older_gateway_misses_at_once_in_a_pool_with_refill])

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""This build opens the data directories, memory files, flash files and backups of the releases."""
+"""This build opens the data directories, memory and flash files, backups and logins of releases."""
 
 import os
 import subprocess
@@ -17,13 +17,15 @@ import releases  # noqa: E402
 import tap  # noqa: E402
 import tenants  # noqa: E402
 from cluster import Node  # noqa: E402
+from rights_site import ALL, rights, users  # noqa: E402
 from server import Server, wait_until  # noqa: E402
 from values import kind  # noqa: E402
 
 # Each format, with the commits that wrote it.
-MEMORY_FILES = (1, "7fc4999"), (2, "a022ffb0"), (3, "5a675a3"), (4, "0e0ffd85"), (4, "c109f8ee")
-FLASH_FILES = (1, "0e0ffd85"), (1, "c109f8ee")
-BACKUPS = (1, "0e0ffd85"), (1, "c109f8ee")
+MEMORY_FILES = ((1, "7fc4999"), (2, "a022ffb0"), (3, "5a675a3"), (4, "0e0ffd85"), (4, "c109f8ee"),
+                (4, "c506e77f"))
+FLASH_FILES = (1, "0e0ffd85"), (1, "c109f8ee"), (1, "c506e77f")
+BACKUPS = (1, "0e0ffd85"), (1, "c109f8ee"), (1, "c506e77f")
 # The pool "kept" lies inside the prefix of a tenant that flushes.
 POOLS = """\
 shop prefix=shop: max=80% users=shop
@@ -258,6 +260,25 @@ def backups_with_pools():
             check_pools(node)
 
 
+def saved_logins_keep_former_tenants_out():
+    """Only the saved names tell a former tenant from a login that no pool has ever named. A damaged
+    file would leave neither of them any right."""
+    shop = "shop prefix=shop: users=shop\n"
+    for version, commit in releases.since("0.5.0").items():
+        for option, saved in ("--data-dir={}/data", "data/.logins"), ("-e{}/items", "items.logins"):
+            with tenants.files(shop + "blog prefix=blog: users=blog\n") as f:
+                f.users.write_text(users("root", "shop", "blog"))
+                args = *f.options, option.format(f.folder)
+                with Node(0, *args, program=releases.magpied(commit)):
+                    tap.ok(wait_until((f.folder / saved).exists), f"{version} writes {saved}")
+                f.change(shop)
+                for what in f"{saved} of {version}", "the same after another restart":
+                    with Node(0, *args) as node:
+                        tap.ok(wait_until(lambda node=node: rights(node, "root") == ALL),
+                               f"{what}: a login without a pool has all rights", node.stderr())
+                        tap.is_(rights(node, "blog"), set(), "the former tenant has none")
+
+
 def has_zstd():
     with Server() as node:
         return compressing.is_built_in(node)
@@ -282,4 +303,5 @@ if __name__ == "__main__":
     for wanted in *releases.RELEASES.values(), *(commit for _, commit in MEMORY_FILES):
         releases.root_of(wanted)
     tap.run([data_directories, compressed_data_directory, flash_files_open, backups_restore,
-             memory_files, files_with_pools, backups_with_pools])
+             memory_files, files_with_pools, backups_with_pools,
+             saved_logins_keep_former_tenants_out])
