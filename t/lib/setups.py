@@ -12,7 +12,7 @@ import tempfile
 
 from cluster import PATIENT, free_row
 from pages import CTL
-from server import DEADLINE, Server
+from server import DEADLINE, PROGRAM, Server
 
 NET = f"127.{os.getpid() >> 8 & 127}.{os.getpid() & 255}."  # in place of 10.0.0.
 FIRST = ("N1@east N2@east N3@west --witness N9@third --team shop --team blog "
@@ -32,12 +32,13 @@ class Site(contextlib.ExitStack):
         self.top = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="magpie-t-")))
         self.cache = self.top / "cache"
         self.port = free_row(1, "0.0.0.0")
+        self.magpiectl, self.magpied = CTL, PROGRAM  # a test may put those of a release here
 
     def ctl(self, *words, data=b"", **variables):
         """Returns the exit code and all output of magpiectl on the operator's machine."""
-        done = subprocess.run([CTL, *map(str, words)], cwd=self.top, input=data, check=False,
+        done = subprocess.run([self.magpiectl, *map(str, words)], cwd=self.top, input=data,
                               env={"HOME": str(self.top), **variables}, timeout=2 * DEADLINE,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
         return done.returncode, done.stdout.decode()
 
     def init(self, line, folder="cache"):
@@ -61,7 +62,8 @@ class Site(contextlib.ExitStack):
         name = "magpie.conf" if host else "magpied-gateway.conf"
         self.localize(machine, name)
         own = ["-p", self.port, "-m", 64, *PATIENT] if host else ["--weight=0", "--require-join"]
-        server = Server("--config", root / name, "-t", 1, *own, *more, host=host or "127.0.0.1")
+        server = Server("--config", root / name, "-t", 1, *own, *more, host=host or "127.0.0.1",
+                        program=self.magpied)
         self.callback(shutil.rmtree, server.dir, ignore_errors=True)
         self.callback(server.kill)  # the last nodes of an orderly stop would wait for a drain
         return server
