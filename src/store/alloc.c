@@ -74,8 +74,10 @@ chunk_take(struct store_ctx *c, uint8_t class_id)
             break;
         }
     }
-    tally_add(&c->sweeps[k->id].outofmemory, 1);
-    standing_note_loss(c->store);
+    if (!c->is_optional) {
+        tally_add(&c->sweeps[k->id].outofmemory, 1);
+        standing_note_loss(c->store);
+    }
     return NULL;
 }
 
@@ -363,6 +365,16 @@ item_make(struct store_ctx *c, const struct store_spec *spec, uint32_t layout)
         item_release(c, it);
         return NULL;
     }
+    return it;
+}
+
+struct item *
+item_make_optional(struct store_ctx *c, const struct store_spec *spec, uint32_t layout)
+{
+    assert(!c->is_optional);
+    c->is_optional = true;
+    struct item *it = item_make(c, spec, layout);
+    c->is_optional = false;
     return it;
 }
 

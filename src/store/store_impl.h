@@ -124,6 +124,7 @@ struct store_ctx {
     uint64_t bulk_written;  /* bytes since the last of bulk_steps */
     bool recovers;          /* store_begin_recovery() */
     bool lost_picks;        /* of the last survey, to the keeper or to other threads */
+    bool is_optional;       /* it allocates for optional work (evict_rank.h) */
     uint8_t short_class;    /* for which it is making room; 0: none */
     uint8_t waives;         /* enum pool_waiver */
     struct move_batch *move_batch; /* during slab_mover_walk(), else NULL */
@@ -475,6 +476,9 @@ size_t store_classic_size(const struct store *s, const struct store_spec *spec);
 struct item *item_make(struct store_ctx *c, const struct store_spec *spec, uint32_t layout);
 /* The same, but pieces are left to store_extend(). */
 struct item *item_make_head(struct store_ctx *c, const struct store_spec *spec, uint32_t layout);
+/* As item_make(), for optional work: evicts no item within the window.  NULL counts as no loss. */
+struct item *item_make_optional(struct store_ctx *c, const struct store_spec *spec,
+                                uint32_t layout);
 /* Returns a private, plain copy of old, which must not be BIG, with another layout. */
 struct item *item_reshape(struct store_ctx *c, struct item *old, struct slice value,
                           uint32_t layout);
@@ -630,8 +634,8 @@ evicted_log_note(struct store_ctx *c, const struct item *it)
 /* alloc_slow.c */
 /* Frees some memory for the class; another call may be necessary.  Returns false if it cannot. */
 bool alloc_slow(struct store_ctx *c, struct slab_class *k, bool may_reclaim);
-/* The same, but takes free chunks of other classes only as a last resort. */
-bool alloc_by_removal(struct store_ctx *c, struct slab_class *k, bool spares_window);
+/* The same for optional work: removes only dead items and those beyond the window. */
+bool alloc_by_removal(struct store_ctx *c, struct slab_class *k);
 /* Moves a page from a class with enough free chunks.  Returns false if there is none. */
 bool alloc_spare_page(struct store_ctx *c, struct slab_class *to);
 /* Returns the class with the cheapest page that is not in `excluded`; NULL: there is none. */

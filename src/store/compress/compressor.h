@@ -94,11 +94,12 @@ bool compressor_copy(const struct slab *s, struct item *it, uint32_t meta,
 /* Returns the bytes to store for a value: the compressed ones if that gains enough. */
 size_t compressor_stored_len(size_t plain_len, size_t compressed_len);
 
-/* Where the chunk for a compressed item may come from. */
+/* Where the chunk for a compressed item may come from.  No source evicts an item within the window
+ * (evict_rank.h); the result is then COMPRESSOR_NO_ROOM. */
 enum compressor_source {
     COMPRESSOR_FROM_FREE,    /* free memory only */
     COMPRESSOR_FROM_ANY,     /* an eviction if there is none */
-    COMPRESSOR_FROM_EVICTED, /* an eviction beyond the window, to spare the reserve */
+    COMPRESSOR_FROM_EVICTED, /* an eviction first, to spare the reserve */
 };
 enum compressor_result { COMPRESSOR_DONE, COMPRESSOR_NO_GAIN, COMPRESSOR_BUSY, COMPRESSOR_NO_ROOM };
 /* Replaces the item by a compressed one, if it is unchanged. */

@@ -127,7 +127,7 @@ room_make(struct store_ctx *c, struct slab_class *k, enum compressor_source from
     struct store *s = c->store;
 
     if (from == COMPRESSOR_FROM_EVICTED && s->config.evict &&
-        (alloc_by_removal(c, k, true) || slab_page_grant(&s->slab, k))) {
+        (alloc_by_removal(c, k) || slab_page_grant(&s->slab, k))) {
         return true;
     }
     if (alloc_spare_page(c, k)) {
@@ -137,7 +137,7 @@ room_make(struct store_ctx *c, struct slab_class *k, enum compressor_source from
         return false;
     }
     /* Without eviction, a full memory could never start to compress. */
-    return s->config.evict ? alloc_by_removal(c, k, false)
+    return s->config.evict ? alloc_by_removal(c, k)
                            : slab_page_grant_extra(&s->slab, k, EXTRA_PAGES);
 }
 

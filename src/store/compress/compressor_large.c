@@ -69,7 +69,7 @@ twin_make(struct store_ctx *c, const struct item *it, size_t len)
         .value_len = (uint32_t)len,
     };
 
-    return item_make(c, &spec, meta & ITEM_LAYOUT);
+    return item_make_optional(c, &spec, meta & ITEM_LAYOUT);
 }
 
 /* Gives the twin the other fields, and the item's place.  Frees it and returns false if the item is
@@ -101,7 +101,7 @@ room_evict(struct store_ctx *c, size_t bytes)
 
     for (size_t rounds = bytes / s->table.page_size + 1;
          rounds > 0 && slab_free_bytes(s) < wanted &&
-         alloc_by_removal(c, &s->classes[s->table.count], true);
+         alloc_by_removal(c, &s->classes[s->table.count]);
          rounds--) {
     }
 }

@@ -11,6 +11,7 @@
  *   6. if all else is reserved for pools, takes a page beyond the limit, or else a reserved item.
  *
  * An item within the window (evict_rank.h) goes only if no class can give a page without one.
+ * Optional work stops before that.
  *
  * So memory follows a change of sizes as fast as the writes come.  While that lasts, the
  * maintenance thread empties pages ahead of the writers (slab_automove.c).
@@ -371,9 +372,9 @@ make_room_beside_reserves(struct store_ctx *c, struct slab_class *k)
 }
 
 bool
-alloc_by_removal(struct store_ctx *c, struct slab_class *k, bool spares_window)
+alloc_by_removal(struct store_ctx *c, struct slab_class *k)
 {
-    return free_dead_items(c) || make_room_by_eviction(c, k, spares_window);
+    return free_dead_items(c) || make_room_by_eviction(c, k, true);
 }
 
 bool
@@ -383,6 +384,9 @@ alloc_slow(struct store_ctx *c, struct slab_class *k, bool may_reclaim)
 
     if ((TUNED(c->store, moves) || c->store->flash != NULL) && alloc_spare_page(c, k)) {
         return true;
+    }
+    if (c->is_optional) {
+        return alloc_by_removal(c, k);
     }
     if (may_reclaim && free_dead_items(c)) {
         return true;

@@ -457,6 +457,7 @@ evict_despite_max(struct store_ctx *c, struct slab_class *k)
 bool
 evict_one(struct store_ctx *c, struct slab_class *k)
 {
+    assert(!c->is_optional);
     if (evict_next(c, k, false)) {
         return true;
     }

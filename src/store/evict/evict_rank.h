@@ -16,6 +16,9 @@
  * The window is the promise to applications: it holds every item that is younger than 0.42
  * turnovers (item_age.h), whatever its size and its reads.
  *
+ * Invariant: only a write or a limit evicts an item within the window.  Optional work, such as
+ * compression or emptying pages ahead of the writers, does without the memory instead.
+ *
  * Private to store/.  Tested in t/unit/store/evict/window.c and evict_rank.c, and in
  * t/scenarios/eviction.py.
  */

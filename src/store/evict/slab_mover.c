@@ -315,6 +315,7 @@ slab_mover_begin(struct store_ctx *c, struct move *m, struct slab_class *from, u
 {
     uint32_t page = SLAB_NO_PAGE;
 
+    assert(!c->is_optional || kind <= MOVE_OLD);
     spin_lock(&from->lock);
     if (from->free_chunks >= from->per_page) {
         page = page_emptiest_locked(c, from);
