@@ -152,8 +152,10 @@ reserve_begin(struct store_ctx *c)
     bool may = s->reserve_credit > 0 && TUNED(s, moves) && !slab_may_grow(&s->slab) &&
                !reclaim_is_due(c) && !s->pools->is_near_max;
     struct slab_class *from = may ? alloc_donor_class(c, to) : NULL;
-    if (from != NULL && from->per_page >= RESERVE_ITEMS &&
-        slab_mover_begin(c, &s->move, from, 0, alloc_donor_move(from))) {
+    enum move_kind kind = from != NULL ? alloc_donor_move(from) : MOVE_SPARE;
+    /* No write may ever need the page, so it must not cost an item within the window. */
+    if (from != NULL && from->per_page >= RESERVE_ITEMS && kind <= MOVE_OLD &&
+        slab_mover_begin(c, &s->move, from, 0, kind)) {
         s->reserve_credit--;
         return true;
     }

@@ -345,3 +345,26 @@ Test(window, store_that_never_evicts_has_no_safe_time)
     engine_init(&e, &config);
     cr_expect_not(store_safe_time(e.store, e.now, &(usec_t){ 0 }));
 }
+
+/* Only a write may evict such an item, and no further one may come. */
+Test(window, pages_of_young_items_are_not_emptied_ahead_of_the_writers)
+{
+    static char data[5000];
+    const struct load_keys small = load_keys_of('s', 300, 9);
+    const struct load_keys large = load_keys_of('l', sizeof data, 2);
+    int64_t ahead = 0;
+
+    load_set_all(&e, small);
+    for (int i = 0; i < 2; i++) {
+        engine_pass(&e, 1);
+        (void)load_all(&e, small, load_read);
+    }
+    for (int n = 0; n < large.count; n++) {
+        cr_assert(engine_put(&e, load_key(large, n), slice_of(data, large.size), 0, 0));
+        int64_t before = engine_metric(&e, M_EVICTIONS);
+
+        (void)store_tick(e.ctx, 1000);
+        ahead += engine_metric(&e, M_EVICTIONS) - before;
+    }
+    cr_expect_eq(ahead, 0, "%lld evictions", (long long)ahead);
+}
