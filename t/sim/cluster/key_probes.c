@@ -274,6 +274,20 @@ __wrap_store_decline(struct store_ctx *c, const struct store_record *record)
     return is_declined;
 }
 
+__typeof__(store_do_without) __real_store_do_without, __wrap_store_do_without;
+
+/* The linker wraps only calls from other files, so this does not see those of store_decline(). */
+bool
+__wrap_store_do_without(struct store_ctx *c, const struct store_record *record)
+{
+    bool is_declined = __real_store_do_without(c, record);
+
+    if (is_declined) {
+        key_probe_evicted(c, record->key, record->version);
+    }
+    return is_declined;
+}
+
 __typeof__(store_drop_outdated) __real_store_drop_outdated, __wrap_store_drop_outdated;
 
 void
