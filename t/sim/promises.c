@@ -4,8 +4,8 @@
  * Unlike nodes.c it has no probe in the nodes: judged/judge.h sees only the replies that clients
  * get, and the failures of the scenario.
  *
- * usage: promises [--seed N] [--seeds N] [--only EPISODE] [--changes] [--copies] [--trace]
- *                 [--watch KEY]
+ * usage: promises [--seed N] [--seeds N] [--only EPISODE] [--changes] [--copies] [--strict]
+ *                 [--trace] [--watch KEY]
  *
  * Without arguments it runs each kind of episode once, and with LONG_RUN (effort.h) 77 more seeds
  * and the mutants. Each of several seeds runs in a process of its own, so that all failing ones are
@@ -36,6 +36,7 @@ struct options {
 
 struct totals {
     uint64_t seeds, passed, reads, exact;
+    uint64_t broken[BREACH_ROWS_MAX]; /* seeds that have shown that row */
 };
 
 /* The cluster that the seeds of a family start from. */
@@ -48,10 +49,11 @@ seed_choose(const struct options *o, uint64_t seed)
 {
     static char repeat[96];
 
-    snprintf(repeat, sizeof repeat, "t/sim/promises --seed %" PRIu64 "%s%s%s%s", seed,
+    snprintf(repeat, sizeof repeat, "t/sim/promises --seed %" PRIu64 "%s%s%s%s%s", seed,
              o->only != FAILURES ? " --only " : "",
              o->only != FAILURES ? scenario_word(o->only) : "",
-             o->asserts_copies ? " --copies" : "", o->changes ? " --changes" : "");
+             o->asserts_copies ? " --copies" : "", o->changes ? " --changes" : "",
+             breach_is_strict ? " --strict" : "");
     scenario_draw(&scenario, seed, o->only, o->changes);
     testbed.world.repeat = repeat;
 }
@@ -68,7 +70,7 @@ family_begin(const struct options *o, uint64_t seed)
     }
     workload_init(&workload, &testbed);
     workload.judge.reserved_at = scenario.gets_levels_late ? INT64_MAX : 0;
-    workload_await_sync(&workload);
+    (void)workload_await_sync(&workload); /* no episode is under way */
     workload_fill(&workload);
     if (scenario.gets_levels_late) {
         episode_change_settings(&workload, CHANGES_RULES, 0);
@@ -83,16 +85,17 @@ static void
 seed_run(const struct options *o, uint64_t seed, struct totals *sum)
 {
     struct workload *w = &workload;
+    bool is_healed = true;
 
     seed_choose(o, seed);
     rng_init(&w->rng, seed);
-    for (unsigned i = 0; i < scenario.count; i++) {
-        episode_run(w, &scenario, &scenario.episode[i]);
+    for (unsigned i = 0; i < scenario.count && is_healed; i++) {
+        is_healed = episode_run(w, &scenario, &scenario.episode[i]);
     }
     w->pace = WORKLOAD_HURRIES;
     testbed_run(&testbed, 300 * USEC_PER_MSEC);
     workload_rest(w);
-    if (o->asserts_copies) {
+    if (o->asserts_copies && is_healed) {
         copies_assert(&testbed);
     }
     w->ledger.written++;
@@ -101,6 +104,9 @@ seed_run(const struct options *o, uint64_t seed, struct totals *sum)
     sum->reads += w->judge.reads;
     sum->exact += w->judge.exact;
     sum->passed++;
+    for (unsigned i = 0; i < breach_row_count; i++) {
+        sum->broken[i] += breach_rows_shown >> i & 1;
+    }
 }
 
 /* Returns true in a new process, and false in this one when that has ended. */
@@ -226,6 +232,7 @@ options_parse(int argc, char **argv)
         bool *flag = strcmp(name, "--trace") == 0     ? &o.traces
                      : strcmp(name, "--copies") == 0  ? &o.asserts_copies
                      : strcmp(name, "--changes") == 0 ? &o.changes
+                     : strcmp(name, "--strict") == 0  ? &breach_is_strict
                                                       : NULL;
 
         if (flag != NULL) {
@@ -247,6 +254,16 @@ options_parse(int argc, char **argv)
     return o;
 }
 
+static void
+broken_print(const struct totals *sum)
+{
+    for (unsigned i = 0; i < breach_row_count; i++) {
+        if (sum->broken[i] > 0) {
+            breach_row_print(&breach_rows[i], sum->broken[i]);
+        }
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -258,6 +275,7 @@ main(int argc, char **argv)
     if (argc > 1 && o.seeds == 1) { /* in this process, for a debugger */
         family_begin(&o, o.seed);
         seed_run(&o, o.seed, sum);
+        broken_print(sum);
         return 0;
     }
     if (argc == 1) {
@@ -274,6 +292,7 @@ main(int argc, char **argv)
     } else {
         seeds_run(o, sum);
     }
+    broken_print(sum);
     printf("promises: %" PRIu64 " seeds, %" PRIu64 " failed; %" PRIu64 " reads, of which %" PRIu64
            " had to find their key\n",
            sum->seeds, sum->seeds - sum->passed, sum->reads, sum->exact);

@@ -306,7 +306,7 @@ run_begin(struct host_flash *f)
     bool has_past = f->kept != NULL;
 
     f->header = (struct flash_header){ .layout = last.layout, .owner = FLASH_STANDALONE };
-    if (h->settings.cluster.join[0]) {
+    if (settings_has_cluster(&h->settings)) {
         f->header.owner = h->has_disk ? FLASH_CLUSTER_WITH_DISK : FLASH_CLUSTER;
         f->header.node = h->id;
     }

@@ -109,6 +109,8 @@ line_take(struct caller *c, const char *line, struct slice value)
         call_end(c, OUTCOME_ERROR);
     } else if (verb == VERB_STATUS) {
         c->is_in_sync |= strcmp(line, "STAT settled yes") == 0;
+        call_oldest(c)->is_ready |= strcmp(line, "STAT ready yes") == 0;
+        call_oldest(c)->is_ready &= strcmp(line, "STAT isolated yes") != 0; /* it comes later */
         if (strcmp(line, "END") == 0) {
             call_end(c, c->is_in_sync ? OUTCOME_OK : OUTCOME_MISS);
             c->is_in_sync = false;

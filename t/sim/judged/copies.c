@@ -37,8 +37,8 @@ key_assert(struct testbed *t, const struct host *primary, const char *name)
         (own.expires != 0 && own.expires <= store_seconds(primary->upkeep_ctx) + EXPIRES_SOON)) {
         return;
     }
-    for (const struct host *h = t->host; h <= t->host + t->scenario->nodes; h++) {
-        if (!h->running) {
+    for (const struct host *h = t->host; h < t->host + SCENARIO_MACHINES; h++) {
+        if (!h->running || scenario_is_witness(t->scenario, h->index)) {
             continue;
         }
         struct store_record copy = record_of(h, hash);
@@ -55,9 +55,12 @@ key_assert(struct testbed *t, const struct host *primary, const char *name)
 void
 copies_assert(struct testbed *t)
 {
+    if (t->scenario->top_level == LEVEL_ONE) {
+        return;
+    }
     for (unsigned key = ledger_key(LEVEL_ALL, GROUP_REGISTER, 0); key < LEDGER_KEYS; key++) {
-        for (unsigned i = 0; i <= t->scenario->nodes; i++) {
-            if (t->host[i].running) {
+        for (unsigned i = 0; i < SCENARIO_MACHINES; i++) {
+            if (t->host[i].running && !scenario_is_witness(t->scenario, i)) {
                 key_assert(t, &t->host[i], ledger_name(key));
             }
         }

@@ -1,9 +1,10 @@
 #include "episode.h"
 #include "mutants.h"
+#include "outage.h"
+#include "turnover.h"
 
 #define SECONDS(n)   ((n)*USEC_PER_SEC)
 #define STEP         (100 * USEC_PER_MSEC)
-#define BUSY_MAX     SECONDS(9) /* of a failure; the clients idle in the rest, to save CPU time */
 #define DEMOTION_MAX SECONDS(45)
 
 static usec_t
@@ -12,23 +13,15 @@ now_of(const struct workload *w)
     return w->testbed->world.now;
 }
 
-static void
-clients_run(struct workload *w, usec_t time)
-{
-    usec_t busy = time < BUSY_MAX ? time : BUSY_MAX / 2;
-
-    w->pace = WORKLOAD_RUNS;
-    testbed_run(w->testbed, busy);
-    w->pace = WORKLOAD_IDLES;
-    testbed_run(w->testbed, time - busy);
-}
-
-static void
+static bool
 sync_await(struct workload *w)
 {
     w->pace = WORKLOAD_IDLES;
-    workload_await_sync(w);
+    if (!workload_await_sync(w)) {
+        return false;
+    }
     testbed_assert_settings(w->testbed);
+    return true;
 }
 
 /* The judge knows of no failure yet, so it lets no error and no older value pass. */
@@ -36,9 +29,9 @@ void
 episode_change_settings(struct workload *w, unsigned changes, usec_t lead)
 {
     testbed_change(w->testbed, changes, rng_next(&w->rng));
-    clients_run(w, lead != 0 ? lead : SECONDS(1));
+    workload_play(w, lead != 0 ? lead : SECONDS(1));
     if (lead == 0) {
-        sync_await(w);
+        (void)sync_await(w);
     }
 }
 
@@ -70,24 +63,23 @@ static void
 load_play(struct workload *w, struct episode *e)
 {
     const struct scenario *s = w->testbed->scenario;
-    unsigned other = (e->victim + 2) % s->nodes;
     bool is_late = e->span > SECONDS(6) && scenario_splits(e->failure);
     usec_t first = is_late ? SECONDS(5) + 500 * USEC_PER_MSEC : 0;
 
     failure_begin(w, e);
     if (e->failure == FAILURE_LOST_REPLIES) {
-        workload_burst(w, other, s->burst);
+        workload_burst(w, e->other, s->burst);
     }
     if (e->flushes && !is_late) {
-        workload_flush(w, e->span % 2000 == 0 ? other : s->machines);
+        workload_flush(w, e->span % 2000 == 0 ? e->other : SCENARIO_GATEWAY);
     }
     w->pace = WORKLOAD_HURRIES;
     testbed_run(w->testbed, 200 * USEC_PER_MSEC);
-    clients_run(w, first);
+    workload_play(w, first);
     if (e->flushes && is_late) {
         workload_flush(w, e->victim);
     }
-    clients_run(w, e->span - first);
+    workload_play(w, e->span - first);
 }
 
 /* Only the load of a busy cluster keeps a slow node from its demotion, so this one idles. */
@@ -108,55 +100,12 @@ static void
 lone_join_play(struct workload *w, struct episode *e)
 {
     failure_begin(w, e);
-    clients_run(w, e->span);
-    workload_clear_stranger(w);
-    clients_run(w, (usec_t)rng_below(&w->rng, SECONDS(2)) + STEP);
-}
-
-/* -- a stop of all nodes ----------------------------------------------------------------------- */
-
-/* The writers stop before the last nodes do, as doc/cluster.md asks. */
-static void
-stops_play(struct workload *w, struct episode *e)
-{
-    struct testbed *t = w->testbed;
-    unsigned order[SCENARIO_MACHINES_MAX] = { e->victim }, count = 1;
-
-    for (unsigned i = 0; i < t->scenario->machines; i++) {
-        if (i != e->victim && t->host[i].running) {
-            unsigned at = 1 + (unsigned)rng_below(&w->rng, count);
-
-            order[count++] = order[at];
-            order[at] = i;
-        }
+    workload_play(w, e->span);
+    if (!e->is_unseeded) {
+        workload_ask_stranger(w, e->victim);
     }
-    if (e->is_audited || e->pace == 0) {
-        workload_rest(w);
-        testbed_run(t, 1500 * USEC_PER_MSEC);
-    }
-    failure_begin(w, e);
-    for (unsigned i = 0; i < count; i++) {
-        e->second = i == 1 ? now_of(w) : e->second;
-        testbed_stop(t, order[i]);
-        if (e->pace != 0) {
-            w->pace = e->is_audited || i + 2 >= count ? WORKLOAD_RESTS : WORKLOAD_IDLES;
-            testbed_await_exits(t);
-            w->pace = w->pace == WORKLOAD_IDLES ? WORKLOAD_RUNS : w->pace;
-            testbed_run(t, e->pace);
-        }
-    }
-    testbed_await_exits(t);
-    if (e->failure == FAILURE_EARLY) {
-        testbed_run(t, SECONDS(1));
-        e->alone = now_of(w);
-        host_start(&t->host[rng_below(&w->rng, 2) == 0 ? e->victim : order[count / 2]]);
-        testbed_run(t, e->span);
-        workload_audit(w, LEVEL_ALL, true);
-        w->pace = e->is_audited ? WORKLOAD_RESTS : WORKLOAD_RUNS;
-        testbed_run(t, SECONDS(2));
-    } else {
-        testbed_run(t, e->span);
-    }
+    workload_clear_stranger(w, e->victim);
+    workload_play(w, (usec_t)rng_below(&w->rng, SECONDS(2)) + STEP);
 }
 
 /* -- an episode -------------------------------------------------------------------------------- */
@@ -164,18 +113,25 @@ stops_play(struct workload *w, struct episode *e)
 static void
 failure_play(struct workload *w, struct episode *e)
 {
-    if (scenario_stops_all(e->failure)) {
-        stops_play(w, e);
-    } else if (e->failure == FAILURE_STALLS) {
+    if (scenario_is_outage(e->failure)) {
+        outage_play(w, e);
+        return;
+    }
+    if (scenario_is_turnover(e->failure)) {
+        turnover_play(w, e);
+        return;
+    }
+    if (e->failure == FAILURE_STALLS) {
         stalls_play(w, e);
     } else if (e->failure == FAILURE_LONE_JOIN) {
         lone_join_play(w, e);
     } else {
         (e->is_audited ? audit_play : load_play)(w, e);
     }
+    testbed_mend(w->testbed, e);
 }
 
-void
+bool
 episode_run(struct workload *w, struct scenario *s, struct episode *e)
 {
     struct testbed *t = w->testbed;
@@ -188,21 +144,25 @@ episode_run(struct workload *w, struct scenario *s, struct episode *e)
     e->replicas = (e->changes & CHANGES_REPLICAS) && e->lead != 0 ? 2 : t->replicas;
     e->replicas = e->kind == FAILURE_DEMOTED ? e[-1].replicas : e->replicas;
     failure_play(w, e);
-    testbed_mend(t, e);
     e->ended = now_of(w);
     if (e + 1 < s->episode + s->count && e[1].kind == FAILURE_DEMOTED) {
         w->pace = WORKLOAD_IDLES;
         testbed_run(t, e->span);
-        return;
+        return true;
     }
-    if (scenario_stops_all(e->failure) && e->is_audited) {
-        workload_await_sync(w);
+    if (scenario_is_outage(e->failure) && e->is_audited) {
+        if (!workload_await_sync(w)) {
+            return false;
+        }
     } else {
-        clients_run(w, SECONDS(1));
+        workload_play(w, SECONDS(1));
     }
-    sync_await(w);
+    if (!sync_await(w)) {
+        return false;
+    }
     e->healed = now_of(w);
     if (e->kind == FAILURE_DEMOTED) {
         e[-1].healed = e->healed;
     }
+    return true;
 }

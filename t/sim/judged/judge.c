@@ -1,4 +1,5 @@
 #include "judge.h"
+#include "availability.h"
 #include "judge_episodes.h"
 #include <stdlib.h>
 
@@ -9,6 +10,7 @@
 #define NOTICED     SECONDS(5)  /* from then on a minority knows that it is one */
 #define DEMOTED     SECONDS(15) /* ... and a node with a slow device has handed over */
 #define PROBED      SECONDS(3)  /* ... and a node knows that its device fails */
+#define RETURNED    SECONDS(10) /* after its failure has ended, a node serves */
 #define FAILOVER    SECONDS(1)
 #define SERVED      SECONDS(3)             /* for any reply, also after the loss of a zone */
 #define RECLAIMED   (1100 * USEC_PER_MSEC) /* after a write, flash has made room for the next */
@@ -31,14 +33,36 @@ may_be_unsent(const struct judge *j, const struct call *write)
     const struct episode *e = episode_find(j, ends_a_process, write->began, write->ended + STALL);
 
     return e != NULL && e->kind == FAILURE_DEMOTED && e->replicas == 2 &&
-           e->began >= write->began && ledger_level(write->key) == LEVEL_ALL;
+           e->began >= write->began && judge_level(j, write->key) == LEVEL_ALL;
+}
+
+/* True if a split can hide a write from a call. At all, that takes a door on the failed side. */
+static bool
+split_separates(const struct judge *j, const struct episode *split, const struct call *write,
+                const struct call *c)
+{
+    if (judge_level(j, c->key) == LEVEL_ONE) {
+        return write->ended > split->began - UNSENT;
+    }
+    return write->ended > split->began &&
+           (scenario_hits(split, write->door) || scenario_hits(split, c->door));
+}
+
+/* True if a write at one may be only on a machine that has lost its files or never returns. */
+static bool
+is_on_lost_disk(const struct judge *j, const struct call *write, const struct call *c)
+{
+    const struct episode *e = episode_of(j, starts_early, write);
+
+    return e != NULL && (e->gone | e->wiped) != 0 && write->began <= e->lost_at &&
+           judge_level(j, c->key) == LEVEL_ONE;
 }
 
 /* True if a reply has to show the effect of an earlier call. */
 static bool
 must_show(const struct judge *j, const struct call *earlier, const struct call *c)
 {
-    enum level level = ledger_level(c->key);
+    enum level level = judge_level(j, c->key);
     const struct episode *split = episode_of(j, scenario_splits, c), *end;
     const struct episode *early = episode_of(j, starts_early, c);
 
@@ -48,7 +72,7 @@ must_show(const struct judge *j, const struct call *earlier, const struct call *
     if (level == LEVEL_QUORUM) {
         return true;
     }
-    if (split != NULL && earlier->ended > split->began - (level == LEVEL_ONE ? UNSENT : 0)) {
+    if ((split != NULL && split_separates(j, split, earlier, c)) || is_on_lost_disk(j, earlier, c)) {
         return false;
     }
     if (early != NULL && earlier->ended > (level == LEVEL_ONE ? early->began : early->alone)) {
@@ -168,15 +192,15 @@ is_one_sided(const struct judge *j, const struct call *c)
 {
     const struct episode *early = episode_of(j, starts_early, c);
 
-    return early != NULL && c->ended > early->alone && ledger_level(c->key) != LEVEL_QUORUM;
+    return early != NULL && c->ended > early->alone && judge_level(j, c->key) != LEVEL_QUORUM;
 }
 
 static const char *
 bumps_judge(const struct judge *j, const struct call *write, const struct call *c)
 {
-    bool is_exact = ledger_level(c->key) == LEVEL_QUORUM ||
+    bool is_exact = judge_level(j, c->key) == LEVEL_QUORUM ||
                     (episode_find(j, scenario_splits, write->began, c->ended) == NULL &&
-                     (ledger_level(c->key) == LEVEL_ALL ||
+                     (judge_level(j, c->key) == LEVEL_ALL ||
                       episode_find(j, undoes_level_one, write->began, c->ended) == NULL));
     int least = 0, most = 0;
 
@@ -223,7 +247,7 @@ may_miss_a_bump(const struct judge *j, const struct call *write, const struct ca
 static bool
 may_expire_early(const struct judge *j, const struct call *touch, const struct call *c)
 {
-    return ledger_level(c->key) == LEVEL_ONE &&
+    return judge_level(j, c->key) == LEVEL_ONE &&
            episode_find(j, ends_a_process, touch->began, c->ended) != NULL &&
            c->expires < (touch->ttl == 0 ? INT64_MAX : touch->began + SECONDS(touch->ttl));
 }
@@ -238,7 +262,7 @@ miss_may_have_touched(const struct judge *j, const struct call *touch, const str
     return touch->outcome == OUTCOME_MISS &&
            (touch->verb == VERB_GAT ||
             (split != NULL && touch->began <= split->began &&
-             split == episode_of(j, scenario_splits, c) && ledger_level(c->key) != LEVEL_QUORUM));
+             split == episode_of(j, scenario_splits, c) && judge_level(j, c->key) != LEVEL_QUORUM));
 }
 
 /* True if the expiry time is that of the last touch, or of a call that may count as the last. */
@@ -308,21 +332,7 @@ is_witnessed(const struct judge *j, const struct call *c)
     /* Soon afterwards the other nodes exchange records, which evicts. Quorum keys wait longer. */
     return c->is_audit && before != NULL && before->is_audit && before->outcome == OUTCOME_OK &&
            before->written == c->written && *j->flashed_at + RECLAIMED < before->began &&
-           ledger_level(c->key) == LEVEL_ALL;
-}
-
-static bool
-node_has_returned(const struct judge *j, const struct call *earlier, const struct call *c)
-{
-    for (unsigned i = 0; i < j->scenario->count; i++) {
-        const struct episode *e = &j->scenario->episode[i];
-        usec_t from = e->failure == FAILURE_DEVICE_PAUSES ? e->began : e->ended;
-
-        if (e->failure != FAILURE_LOST_REPLIES && from <= c->ended && e->healed >= earlier->began) {
-            return true;
-        }
-    }
-    return false;
+           judge_level(j, c->key) == LEVEL_ALL;
 }
 
 /* True if the key has a reserve, or needs none because the cluster has room for all keys. */
@@ -333,8 +343,7 @@ is_reserved(const struct judge *j, const struct call *write)
            (ledger_is_reserved(write->key) && write->began >= j->reserved_at);
 }
 
-/* A set, touch, incr or append starts the time again for which an item stays. At level one, a
- * node that has returned since does not know which items are new. */
+/* A set, touch, incr or append starts the time again for which an item stays. */
 static bool
 may_be_evicted(const struct judge *j, const struct call *write, const struct call *c)
 {
@@ -345,9 +354,6 @@ may_be_evicted(const struct judge *j, const struct call *write, const struct cal
     }
     while (last != write && !(last->verb >= VERB_TOUCH && must_show(j, last, c))) {
         last = call_before(j, last);
-    }
-    if (ledger_level(c->key) == LEVEL_ONE && node_has_returned(j, last, c)) {
-        return true;
     }
     return j->ledger->written - last->written >= NODE_WINDOW && !is_witnessed(j, c);
 }
@@ -382,27 +388,25 @@ may_be_unreadable(const struct judge *j, const struct call *c)
 static bool
 may_be_out_of_reach(const struct judge *j, const struct call *write, const struct call *c)
 {
-    if (may_be_unreadable(j, c)) {
-        return true;
-    }
-    if (ledger_level(c->key) == LEVEL_QUORUM) {
-        return false;
-    }
-    const struct episode *stop = episode_of(j, scenario_stops_all, c);
-
-    if (stop != NULL && c->ended >= stop->second) {
-        return true; /* all its replicas may be down */
-    }
+    const struct episode *split = episode_of(j, scenario_splits, c);
+    enum level level = judge_level(j, c->key);
     /* A reserved key has its copies, however rarely it is read. */
     usec_t until = is_reserved(j, write) ? write->ended + UNSENT : c->ended;
 
-    return episode_of(j, scenario_splits, c) != NULL ||
-           (ledger_level(c->key) == LEVEL_ONE &&
-            episode_find(j, loses_cold_keys, write->began - UNSENT, until) != NULL);
+    if (may_be_unreadable(j, c) || availability_allows_miss(j, write, c)) {
+        return true;
+    }
+    if (level != LEVEL_QUORUM && split != NULL && !scenario_is_pause(split->failure) &&
+        (level == LEVEL_ONE || scenario_hits(split, c->door))) {
+        return true;
+    }
+    return level == LEVEL_ONE &&
+           episode_find(j, loses_cold_keys, write->began - UNSENT, until) != NULL;
 }
 
-static bool
-may_miss(const struct judge *j, const struct call *c)
+/* Returns a write whose key the call has to find; NULL if it may miss. */
+static const struct call *
+write_to_find(const struct judge *j, const struct call *c)
 {
     const struct call *write = NULL;
     /* A touch that a failover has retried may have ended the key in its first attempt. */
@@ -423,8 +427,11 @@ may_miss(const struct judge *j, const struct call *c)
             write = is_store(w) && is_binding(j, w, c) ? w : NULL;
         }
     }
-    return write == NULL || may_be_gone || may_be_flushed(j, write) ||
-           may_be_evicted(j, write, c) || may_be_out_of_reach(j, write, c);
+    if (write == NULL || may_be_gone || may_be_flushed(j, write) || may_be_evicted(j, write, c) ||
+        may_be_out_of_reach(j, write, c)) {
+        return NULL;
+    }
+    return write;
 }
 
 /* -- errors and delays ------------------------------------------------------------------------- */
@@ -433,7 +440,7 @@ static bool
 may_fail(const struct judge *j, const struct call *c)
 {
     const struct episode *e = episode_of(j, is_any, c);
-    bool is_quorum = c->verb < VERB_PREFIX && ledger_level(c->key) == LEVEL_QUORUM;
+    bool is_quorum = c->verb < VERB_PREFIX && judge_level(j, c->key) == LEVEL_QUORUM;
 
     if (c->verb < VERB_PREFIX && c->verb >= VERB_TOUCH && may_be_flushed(j, c)) {
         return true;
@@ -441,8 +448,11 @@ may_fail(const struct judge *j, const struct call *c)
     if (e == NULL) {
         return false;
     }
-    if (scenario_stops_all(e->failure)) {
-        return c->ended >= e->second || c->door == e->victim;
+    if (availability_applies(e->failure)) {
+        return availability_allows_error(j, e, c);
+    }
+    if (c->began - RETURNED >= e->ended) {
+        return false;
     }
     if (e->kind >= FAILURE_DEMOTED && c->began < e->began + SERVED) {
         return true;
@@ -460,16 +470,21 @@ may_fail(const struct judge *j, const struct call *c)
         (ends_a_process(e->failure) || e->failure == FAILURE_FREEZE)) {
         return true;
     }
-    if ((e->failure == FAILURE_SPLIT || e->failure == FAILURE_REJECT) &&
-        (c->began < e->began + (e->kind >= FAILURE_ZONE ? SERVED : NOTICED) ||
-         c->ended > e->ended || c->verb >= VERB_PREFIX)) {
-        return true;
+    if (e->failure == FAILURE_SPLIT || e->failure == FAILURE_REJECT) {
+        if (c->began - SERVED >= e->ended) {
+            return is_quorum && e->replicas == 2; /* they need the node's resync */
+        }
+        if (c->began < e->began + (e->kind >= FAILURE_ZONE ? SERVED : NOTICED) ||
+            c->ended > e->ended || c->verb >= VERB_PREFIX) {
+            return true;
+        }
     }
     if (e->failure == FAILURE_JOIN || e->failure == FAILURE_LONE_JOIN) {
-        return false;
+        return scenario_hits(e, c->door) && c->began < e->ended;
     }
     return scenario_hits(e, c->door) || e->failure == FAILURE_LOST_REPLIES ||
-           (is_quorum && e->replicas == 2 && e->failure != FAILURE_DRAIN);
+           (is_quorum && e->replicas == 2 &&
+            (e->failure != FAILURE_DRAIN || scenario_count(e->members) == 2));
 }
 
 static const char *
@@ -482,7 +497,7 @@ delay_judge(const struct judge *j, const struct call *c)
         return NULL;
     }
     /* Like any write, it waits for replicas that may lack memory. */
-    if (c->verb == VERB_TOUCH && ledger_level(c->key) != LEVEL_ONE &&
+    if (c->verb == VERB_TOUCH && judge_level(j, c->key) != LEVEL_ONE &&
         c->began < e->began + DEMOTED) {
         return NULL;
     }
@@ -510,48 +525,71 @@ door_has_failed(const struct judge *j, const struct call *c)
 {
     for (unsigned i = 0; i < j->scenario->count; i++) {
         const struct episode *e = &j->scenario->episode[i];
-        unsigned next = (e->victim + 1) % j->scenario->nodes;
 
-        if (e->began <= c->ended && e->healed >= c->began &&
-            (e->failure == FAILURE_DEVICE_PAUSES ? c->door == next : scenario_hits(e, c->door))) {
+        if (e->began > c->ended || e->healed < c->began) {
+            continue;
+        }
+        if (availability_applies(e->failure)      ? availability_allows_error(j, e, c)
+            : e->failure == FAILURE_DEVICE_PAUSES ? c->door == e->other
+                                                  : scenario_hits(e, c->door)) {
             return true;
         }
     }
     return false;
 }
 
-const char *
-judge_call(struct judge *j, const struct call *c)
+/* Returns how the cluster has failed to serve the call, or NULL. */
+static const char *
+service_judge(const struct judge *j, const struct call *c)
 {
-    const char *wrong = NULL;
-
-    if (c->verb == VERB_STATUS) {
-        return status_judge(j, c);
-    }
     if (c->outcome == OUTCOME_LOST) {
         return door_has_failed(j, c) ? NULL : "a command has got no reply";
     }
     if (c->outcome == OUTCOME_ERROR) {
         return may_fail(j, c) ? NULL : "a command has failed";
     }
-    if (c->verb < VERB_PREFIX && !c->is_audit && c->ended - c->began - c->lag > SERVED &&
-        !may_fail(j, c)) {
-        return "a command has waited for more than 3 s";
-    }
-    if (c->verb == VERB_SET || c->verb >= VERB_PREFIX) {
-        return NULL;
-    }
-    bool must_exist = !may_miss(j, c);
+    bool is_late = c->verb < VERB_PREFIX && !c->is_audit && c->ended - c->began - c->lag > SERVED;
+
+    return is_late && !may_fail(j, c) ? "a command has waited for more than 3 s" : NULL;
+}
+
+/* True if the call has not found a key that had to exist, and that is not listed. */
+static bool
+key_is_lost(struct judge *j, const struct call *c)
+{
+    const struct call *write = write_to_find(j, c);
+    enum level level = judge_level(j, c->key);
+    bool misses = c->verb == VERB_ADD ? c->outcome == OUTCOME_OK
+                                      : c->outcome == OUTCOME_MISS && c->verb != VERB_DELETE;
 
     j->reads++;
-    j->exact += must_exist;
-    if (must_exist &&
-        (c->verb == VERB_ADD ? c->outcome == OUTCOME_OK
-                             : c->outcome == OUTCOME_MISS && c->verb != VERB_DELETE)) {
+    j->exact += write != NULL;
+    if (write == NULL || !misses ||
+        breach_is_listed(j->scenario, SYMPTOM_MISSES, level, c->began, c->ended)) {
+        return false;
+    }
+    return !breach_is_listed(j->scenario, SYMPTOM_LOSES, level, write->began, c->ended);
+}
+
+const char *
+judge_call(struct judge *j, const struct call *c)
+{
+    enum level level = c->verb < VERB_PREFIX ? judge_level(j, c->key) : LEVEL_ONE;
+    const char *wrong;
+
+    if (c->verb == VERB_STATUS) {
+        return status_judge(j, c);
+    }
+    wrong = service_judge(j, c);
+    if (wrong != NULL && !breach_is_listed(j->scenario, SYMPTOM_FAILS, level, c->began, c->ended)) {
+        return wrong;
+    }
+    if (c->outcome >= OUTCOME_ERROR || c->verb == VERB_SET || c->verb >= VERB_PREFIX) {
+        return NULL;
+    }
+    if (key_is_lost(j, c)) {
         return "a key is lost";
     }
-    if (c->outcome == OUTCOME_OK && c->value != 0) {
-        wrong = value_judge(j, c);
-    }
+    wrong = c->outcome == OUTCOME_OK && c->value != 0 ? value_judge(j, c) : NULL;
     return wrong != NULL ? wrong : delay_judge(j, c);
 }

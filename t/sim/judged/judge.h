@@ -2,21 +2,30 @@
  * judge.h - checks each reply against doc/guarantees.md.
  *
  * It knows the ledger and the scenario, and nothing of the nodes. Each case in which it lets a
- * reply pass that a single memcached would not give is a sentence of the manual; t/sim/README.md
+ * reply pass that a single memcached would not give is a sentence of the manual; README.md
  * lists them.
  */
 #pragma once
+#include "breach.h"
 #include "ledger.h"
 #include "scenario.h"
 
 struct judge {
     const struct ledger *ledger;
     const struct scenario *scenario;
+    const struct machines *machines;
     usec_t reserved_at;       /* from then on, all nodes have the reserves of pools */
     const usec_t *flashed_at; /* of the simulated devices: sim_clock.h */
     /* Replies that showed a value or a miss, and those for which only one of the two was right. */
     uint64_t reads, exact;
 };
 
-/* Checks a call that has just ended. Returns the broken promise as a static text, or NULL. */
+/* Returns the level that the cluster gives the key. */
+static inline enum level
+judge_level(const struct judge *j, unsigned key)
+{
+    return ledger_level(key) < j->scenario->top_level ? ledger_level(key) : j->scenario->top_level;
+}
+
+/* Checks a call that has just ended. Returns the promise that it breaks, unless that is listed. */
 const char *judge_call(struct judge *j, const struct call *c);

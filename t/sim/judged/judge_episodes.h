@@ -16,13 +16,15 @@ is_any(enum failure f)
 static inline bool
 loses_cold_keys(enum failure f)
 {
-    return !scenario_splits(f) && f != FAILURE_LOST_REPLIES;
+    return !scenario_splits(f) && f != FAILURE_LOST_REPLIES && f != FAILURE_DISK_STALLS &&
+           f != FAILURE_GATEWAY_PAUSES;
 }
 
 static inline bool
 ends_a_process(enum failure f)
 {
-    return f == FAILURE_CRASH || f == FAILURE_POWER || f == FAILURE_DEVICE_PAUSES;
+    return f == FAILURE_CRASH || f == FAILURE_POWER || f == FAILURE_DEVICE_PAUSES ||
+           f == FAILURE_MOST_DIE;
 }
 
 static inline bool
@@ -39,10 +41,11 @@ hands_keys_over(enum failure f)
            f == FAILURE_DRAIN || f == FAILURE_JOIN;
 }
 
+/* True if nodes may run while one with later writes is down. */
 static inline bool
 starts_early(enum failure f)
 {
-    return f == FAILURE_EARLY;
+    return scenario_is_outage(f) && f != FAILURE_STOP_ALL;
 }
 
 /* True if a write at level one may be missing on the node that answers later. */

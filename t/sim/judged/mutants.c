@@ -76,7 +76,7 @@ mutant_on_failure(struct testbed *t)
 {
     world = &t->world;
     failed_at = world->now;
-    for (unsigned i = 0; mutant_current == MUTANT_HEEDLESS && i <= t->scenario->nodes; i++) {
+    for (unsigned i = 0; mutant_current == MUTANT_HEEDLESS && i < SCENARIO_MACHINES; i++) {
         for (unsigned key = 0; t->host[i].running && key < LEDGER_KEYS; key++) {
             struct slice name = slice_of(ledger_name(key), strlen(ledger_name(key)));
             struct store_ctx *ctx = t->host[i].upkeep_ctx;

@@ -7,6 +7,7 @@
 
 #define SHARED_OPTIONS 5u                   /* the first options are settings of the cluster */
 #define STOP_MAX       (130 * USEC_PER_SEC) /* twice drain_timeout, and 10 s */
+#define FORGET_MAX     (70 * USEC_PER_SEC)  /* an isolated node suspects others for a minute */
 #define SITE_DISTANCE  (2 * USEC_PER_MSEC)  /* each way */
 #define STALL          (250 * USEC_PER_MSEC)
 #define STALL_PERIOD   (300 * USEC_PER_MSEC)
@@ -41,26 +42,62 @@ on_nothing(void *arg, struct host *h)
 }
 
 static void
-on_end(void *arg, struct host *h, bool in_peace)
+on_started(void *arg, struct host *h)
 {
-    (void)in_peace;
-    on_nothing(arg, h);
+    struct testbed *t = arg;
+
+    if (h != &t->gateway && !scenario_is_witness(t->scenario, h->index)) {
+        t->machines.running |= 1u << h->index;
+    }
+    t->machines.stopped &= ~(1u << h->index);
+    t->machines.started_at = t->machines.changed_at = t->world.now;
 }
 
-/* The run watches no node. */
-static const struct host_ops no_ops = { .ring = on_nothing,
-                                        .end = on_end,
-                                        .saved = on_nothing,
-                                        .started = on_nothing,
-                                        .loaded = on_nothing,
-                                        .closed = on_nothing,
-                                        .discards = on_nothing };
+static void
+on_end(void *arg, struct host *h, bool in_peace)
+{
+    struct testbed *t = arg;
+
+    (void)in_peace;
+    t->machines.running &= ~(1u << h->index);
+    t->machines.changed_at = t->world.now;
+}
+
+/* The run watches only which processes run. */
+static const struct host_ops ops = { .ring = on_nothing,
+                                     .end = on_end,
+                                     .saved = on_nothing,
+                                     .started = on_started,
+                                     .loaded = on_nothing,
+                                     .closed = on_nothing,
+                                     .discards = on_nothing };
 
 static void
 on_accept(void *arg, struct tcp_end *end, int port)
 {
     (void)port;
     host_accept(arg, end, HOST_PORT_CLIENT);
+}
+
+/* Copies the text, with no level above the top level of the cluster. */
+static const char *
+levels_lower(const struct testbed *t, const char *text, char *room, size_t size)
+{
+    static const char *const word[LEVELS] = { "=one", "=all", "=quorum" };
+    enum level top = t->scenario->top_level;
+    size_t len = 0;
+
+    for (room[0] = '\0'; *text != '\0'; sim_need(len < size)) {
+        unsigned level = top + 1;
+
+        while (level < LEVELS && strncmp(text, word[level], strlen(word[level])) != 0) {
+            level++;
+        }
+        len += (size_t)snprintf(room + len, size - len, "%.*s", level < LEVELS ? 8 : 1,
+                                level < LEVELS ? word[top] : text);
+        text += level < LEVELS ? strlen(word[level]) : 1;
+    }
+    return room;
 }
 
 static void
@@ -78,9 +115,10 @@ options_choose(struct testbed *t)
 
     *o++ = t->replicas == 3 ? "replicas=3" : "replicas=2";
     *o++ = placements[t->placement];
-    for (unsigned i = 0; i < 3; i++) {
-        *o++ = rules[t->rules][i];
-    }
+    *o++ = levels_lower(t, rules[t->rules][0], t->write_level, sizeof t->write_level);
+    *o++ = levels_lower(t, rules[t->rules][1], t->write_levels, sizeof t->write_levels);
+    *o++ = rules[t->rules][2];
+    (void)levels_lower(t, pools[t->rules], t->pools, sizeof t->pools);
     *o++ = "join=unused.invalid"; /* seeds are given as addresses; at SHARED_OPTIONS */
     *o++ = t->scenario->is_full ? "memory_limit=3m" : "memory_limit=8m";
     *o++ = "peer_error=error";
@@ -98,9 +136,18 @@ options_choose(struct testbed *t)
     if (t->scenario->rations_flash) {
         *o++ = "flash_write_rate=1m";
     }
-    *o = t->scenario->has_disks ? "data_dir=disk" : NULL;
-    for (unsigned i = 0; i < t->scenario->machines; i++) {
+    if (t->scenario->top_level != LEVEL_QUORUM) {
+        *o++ = "remove_dead_after=60s"; /* SCENARIO_REMOVE_DEAD_AFTER */
+    }
+    if (t->scenario->syncs_always) {
+        *o++ = "fsync=always";
+    }
+    *o = t->scenario->files >= FILES_DUMP ? "data_dir=disk" : NULL;
+    for (unsigned i = 0; i < SCENARIO_MACHINES; i++) {
         memcpy(t->node_options[i] + 1, t->options, sizeof t->options);
+        if ((t->unseeded >> i & 1) != 0) {
+            t->node_options[i][1 + SHARED_OPTIONS] = "cluster=yes";
+        }
     }
 }
 
@@ -111,17 +158,18 @@ testbed_run(struct testbed *t, usec_t time)
     }
 }
 
-/* Gives a machine the zone of that node, and its distances. */
+/* Gives a machine its zone, and its distances. */
 static void
-machine_place(struct testbed *t, unsigned machine, unsigned node)
+machine_place(struct testbed *t, unsigned machine)
 {
     static const char *const zones[] = { "zone=a", "zone=b", "zone=c" };
     const struct scenario *s = t->scenario;
+    unsigned zone = scenario_is_witness(s, machine) ? 2 : s->zone[machine];
 
-    t->node_options[machine][0] = s->layout == LAYOUT_FLAT ? "zone=" : zones[node / 2];
+    t->node_options[machine][0] = s->layout == LAYOUT_FLAT ? "zone=" : zones[zone];
     for (unsigned i = 0; s->layout == LAYOUT_SITES && i < machine; i++) {
-        usec_t delay = t->paths.path[machine][machine].delay +
-                       (i < s->nodes && i / 2 == node / 2 ? 0 : SITE_DISTANCE);
+        bool is_near = !scenario_is_witness(s, i) && s->zone[i] == zone;
+        usec_t delay = t->paths.path[machine][machine].delay + (is_near ? 0 : SITE_DISTANCE);
 
         t->paths.path[i][machine].delay = t->paths.path[machine][i].delay = delay;
     }
@@ -137,41 +185,84 @@ machine_init(struct testbed *t, unsigned i)
     struct host *h = &t->host[i];
     bool is_witness = scenario_is_witness(s, i);
 
-    host_init(h, &t->world, &t->paths, i, &no_ops);
+    host_init(h, &t->world, &t->paths, i, &t->ops);
     h->worker_count = is_witness ? 1 : s->workers;
     h->options = is_witness ? witness : t->node_options[i];
-    h->pools = is_witness ? NULL : pools[t->rules];
-    h->seeds = s->nodes;
+    h->pools = is_witness ? NULL : t->pools;
     h->weight = 1;
-    h->has_disk = s->has_disks;
+    h->has_disk = s->files >= FILES_DUMP;
+    h->has_log = s->files == FILES_LOG;
+    h->has_memfile = s->files == FILES_MEMORY;
     h->disk_every = 8 * USEC_PER_SEC;
     h->compresses = s->is_full && !is_witness;
-    if (h->compresses) {
-        host_flash_new(h, SCENARIO_FLASH);
+    t->paths.site[i].powered = i % 2 == 0; /* a seed that is gone refuses, or is silent */
+}
+
+void
+testbed_launch(struct testbed *t, unsigned machines, unsigned seeds)
+{
+    for (struct host *h = t->host; h < t->host + SCENARIO_MACHINES; h++) {
+        if ((machines >> h->index & 1) == 0) {
+            continue;
+        }
+        if (h->compresses) {
+            host_flash_new(h, SCENARIO_FLASH);
+        }
+        machine_place(t, h->index);
+        h->seed_set = seeds;
+        host_start(h);
     }
-    machine_place(t, i, i == s->nodes ? 0 : i);
+}
+
+void
+testbed_set_seeds(struct testbed *t, unsigned machines, unsigned seeds)
+{
+    t->unseeded &= ~machines;
+    options_choose(t);
+    for (unsigned i = 0; i < SCENARIO_MACHINES; i++) {
+        t->host[i].seed_set = (machines >> i & 1) != 0 ? seeds : t->host[i].seed_set;
+    }
+    host_set_seeds(&t->gateway, seeds);
+}
+
+void
+testbed_wipe(struct testbed *t, unsigned machines)
+{
+    for (struct host *h = t->host; h < t->host + SCENARIO_MACHINES; h++) {
+        if ((machines >> h->index & 1) == 0) {
+            continue;
+        }
+        host_wipe(h);
+        if (h->flash != NULL) {
+            host_flash_free(h);
+            host_flash_new(h, SCENARIO_FLASH);
+        }
+    }
 }
 
 void
 testbed_start(struct testbed *t, const struct scenario *s, uint64_t seed)
 {
     t->scenario = s;
+    t->ops = ops;
+    t->ops.arg = t;
+    t->unseeded = s->seeds == SEEDS_FIRST;
     t->replicas = s->replicas;
     t->rules = !s->gets_levels_late;
     sim_clock_init(&t->world, seed);
-    sim_network_init(&t->paths, &t->world, s->machines + 2);
+    sim_network_init(&t->paths, &t->world, SCENARIO_GATEWAY + 2);
     options_choose(t);
-    for (unsigned i = 0; i < s->machines; i++) {
+    for (unsigned i = 0; i < SCENARIO_MACHINES; i++) {
         machine_init(t, i);
-        if (i != s->nodes) {
-            host_start(&t->host[i]);
-            testbed_run(t, 20 * USEC_PER_MSEC);
-        }
     }
-    host_init_gateway(&t->gateway, &t->host[0], 0, &no_ops);
-    t->gateway.index = s->machines;
+    for (unsigned i = 0; i < s->nodes || scenario_is_witness(s, i); i++) {
+        testbed_launch(t, 1u << i, scenario_first_seeds(s));
+        testbed_run(t, 20 * USEC_PER_MSEC);
+    }
+    host_init_gateway(&t->gateway, &t->host[0], 0, &t->ops);
+    t->gateway.index = SCENARIO_GATEWAY;
     t->gateway.options = t->options;
-    t->paths.site[s->machines] =
+    t->paths.site[SCENARIO_GATEWAY] =
         (struct site){ .powered = true, .accept_gateway = on_accept, .gateways = &t->gateway };
     host_start(&t->gateway);
 }
@@ -194,8 +285,7 @@ testbed_change(struct testbed *t, unsigned changes, uint64_t random)
     t->rules = changes & CHANGES_RULES ? 1 + (t->rules == 1) : t->rules;
     options_choose(t);
     sim_trace(&t->world, "change: %s %s %s", t->options[0], t->options[1], t->options[3]);
-    for (struct host *h = t->host; h < t->host + t->scenario->machines; h++) {
-        h->pools = pools[t->rules];
+    for (struct host *h = t->host; h < t->host + SCENARIO_MACHINES; h++) {
         if (!h->running) {
             continue;
         }
@@ -213,8 +303,8 @@ testbed_change(struct testbed *t, unsigned changes, uint64_t random)
 void
 testbed_assert_settings(struct testbed *t)
 {
-    for (unsigned i = 0; i <= t->scenario->machines; i++) {
-        const struct host *h = i < t->scenario->machines ? &t->host[i] : &t->gateway;
+    for (unsigned i = 0; i <= SCENARIO_GATEWAY; i++) {
+        const struct host *h = i < SCENARIO_MACHINES ? &t->host[i] : &t->gateway;
         char value[SETTINGS_TEXT_MAX];
 
         for (const char **o = t->options; h->running && o < t->options + SHARED_OPTIONS; o++) {
@@ -227,21 +317,27 @@ testbed_assert_settings(struct testbed *t)
     }
 }
 
+static bool
+failure_cuts(enum failure f)
+{
+    return f == FAILURE_SPLIT || f == FAILURE_LONE_JOIN || scenario_is_pause(f);
+}
+
+/* Only a pause of the switch separates the victims from each other. */
 static void
 paths_set(struct testbed *t, const struct episode *e, bool fails)
 {
-    unsigned gateway = t->scenario->machines;
-    bool splits = fails && (e->failure == FAILURE_SPLIT || e->failure == FAILURE_LONE_JOIN);
+    bool splits = fails && failure_cuts(e->failure);
 
-    for (unsigned victim = 0; victim < gateway; victim++) {
-        for (unsigned i = 0; scenario_hits(e, victim) && i <= gateway; i++) {
+    for (unsigned victim = 0; victim <= SCENARIO_GATEWAY; victim++) {
+        for (unsigned i = 0; scenario_hits(e, victim) && i <= SCENARIO_GATEWAY; i++) {
             struct path *in = &t->paths.path[i][victim], *out = &t->paths.path[victim][i];
 
-            if (!scenario_hits(e, i)) {
+            if (!scenario_hits(e, i) || (e->failure == FAILURE_SWITCH_PAUSES && i != victim)) {
                 in->rejects = fails && e->failure == FAILURE_REJECT;
                 in->blocks = splits || in->rejects;
-                out->blocks =
-                    splits || (fails && i == gateway && e->failure == FAILURE_LOST_REPLIES);
+                out->blocks = splits || (fails && i == SCENARIO_GATEWAY &&
+                                         e->failure == FAILURE_LOST_REPLIES);
             }
         }
     }
@@ -255,9 +351,10 @@ device_set(struct host *h, unsigned faults)
 }
 
 static void
-host_fail(struct testbed *t, struct host *h, enum failure failure)
+host_fail(struct testbed *t, struct host *h, const struct episode *e)
 {
-    struct host *next = &t->host[(h->index + 1) % t->scenario->nodes];
+    struct host *next = &t->host[e->other];
+    enum failure failure = e->failure;
 
     if (failure == FAILURE_CRASH || failure == FAILURE_POWER) {
         host_crash(h, failure == FAILURE_POWER);
@@ -267,7 +364,9 @@ host_fail(struct testbed *t, struct host *h, enum failure failure)
         h->slowness = STALL;
         h->slow_period = STALL_PERIOD;
     } else if (failure == FAILURE_JOIN || failure == FAILURE_LONE_JOIN) {
-        host_start(h);
+        testbed_launch(t, 1u << h->index, e->seeds);
+    } else if (failure == FAILURE_DISK_STALLS) {
+        host_stall_disk(h, true);
     } else if (failure == FAILURE_DEVICE_PAUSES) {
         host_crash(next, true);
         testbed_run(t, 2 * USEC_PER_SEC);
@@ -288,13 +387,13 @@ testbed_fail(struct testbed *t, const struct episode *e)
     sim_trace(&t->world, "failure: %s of node %u", scenario_word(e->failure), e->victim);
     paths_set(t, e, true);
     if (e->is_unseeded) {
-        t->node_options[e->victim][1 + SHARED_OPTIONS] = "cluster=yes";
-        t->host[e->victim].seeds = 0;
+        t->unseeded |= e->victims;
+        options_choose(t);
         t->spare_is_alone_until = INT64_MAX;
     }
-    for (unsigned i = 0; i < t->scenario->machines; i++) {
+    for (unsigned i = 0; i < SCENARIO_MACHINES; i++) {
         if (scenario_hits(e, i)) {
-            host_fail(t, &t->host[i], e->failure);
+            host_fail(t, &t->host[i], e);
         }
     }
 }
@@ -302,6 +401,8 @@ testbed_fail(struct testbed *t, const struct episode *e)
 void
 testbed_stop(struct testbed *t, unsigned machine)
 {
+    t->machines.stopped |= 1u << machine;
+    t->machines.changed_at = t->world.now;
     host_leave(&t->host[machine], false);
 }
 
@@ -314,36 +415,69 @@ testbed_copy_time(const struct testbed *t)
     return rate != 0 ? 2 * (SCENARIO_MEMORY + SCENARIO_FLASH) / rate * USEC_PER_SEC : 0;
 }
 
+/* Returns true if a stop is under way. */
+static bool
+stops_check(struct testbed *t)
+{
+    bool goes_on = false;
+
+    for (struct host *h = t->host; h < t->host + SCENARIO_MACHINES; h++) {
+        if (h->running && h->leaving &&
+            t->world.now - h->leaving_at > STOP_MAX + testbed_copy_time(t)) {
+            scenario_print(t->scenario);
+            sim_fail(&t->world, "the stop of node %u does not end", h->index);
+        }
+        goes_on |= h->running && h->leaving;
+    }
+    return goes_on;
+}
+
+void
+testbed_assert_stops_end(struct testbed *t)
+{
+    (void)stops_check(t);
+}
+
 void
 testbed_await_exits(struct testbed *t)
 {
-    for (struct host *h = t->host; h < t->host + t->scenario->machines; h++) {
-        while (h->running && h->leaving) {
-            if (t->world.now - h->leaving_at > STOP_MAX + testbed_copy_time(t)) {
+    while (stops_check(t)) {
+        testbed_run(t, 100 * USEC_PER_MSEC);
+    }
+}
+
+/* Tries the running nodes until one knows the machine. */
+static err_t
+forget_send(struct testbed *t, unsigned machine)
+{
+    err_t e = ERR_UNKNOWN;
+
+    for (struct host *h = t->host; h < t->host + SCENARIO_MACHINES && e == ERR_UNKNOWN; h++) {
+        struct membership_out out;
+
+        if (h->running) {
+            e = membership_remove_dead(h->control, host_id(machine), host_now(h), &out);
+            host_obey(h, &out);
+        }
+    }
+    return e;
+}
+
+void
+testbed_forget(struct testbed *t, unsigned machines)
+{
+    usec_t until = t->world.now + FORGET_MAX;
+
+    for (unsigned i = 0; i < SCENARIO_MACHINES; i++) {
+        while ((machines >> i & 1) != 0 && forget_send(t, i) == ERR_DENIED) {
+            if (t->world.now > until) {
                 scenario_print(t->scenario);
-                sim_fail(&t->world, "the stop of node %u does not end", h->index);
+                sim_fail(&t->world, "dead node %u cannot be forgotten", i);
             }
             testbed_run(t, 100 * USEC_PER_MSEC);
         }
     }
-}
-
-static void
-victim_replace(struct testbed *t, const struct episode *e)
-{
-    struct host *other = &t->host[(e->victim + 1) % t->scenario->nodes];
-    struct membership_out out = { 0 };
-
-    /* The operator repeats the command while the node counts as alive. */
-    while (e->forgets && membership_remove_dead(other->control, host_id(e->victim), host_now(other),
-                                                &out) == ERR_DENIED) {
-        testbed_run(t, 100 * USEC_PER_MSEC);
-    }
-    if (e->forgets) {
-        host_obey(other, &out);
-    }
-    machine_place(t, t->scenario->nodes, e->victim);
-    host_start(&t->host[t->scenario->nodes]);
+    sim_trace(&t->world, "operator: has sent forget");
 }
 
 void
@@ -355,17 +489,22 @@ testbed_mend(struct testbed *t, const struct episode *e)
     if (e->is_unseeded) {
         struct host *h = &t->host[e->victim];
         struct membership_out out = { 0 };
-        struct addr seed = site_addr(0);
+        struct addr seed = site_addr(e->other);
 
         membership_seeds_add(h->control, &seed, 1, host_now(h), &out);
         host_obey(h, &out);
+        membership_join(h->control, &seed, 1, host_now(h), &out);
+        host_obey(h, &out);
+        t->unseeded &= ~e->victims; /* the operator also sets join for its next start */
+        options_choose(t);
         t->spare_is_alone_until = t->world.now + USEC_PER_SEC;
     }
     if (e->kind == FAILURE_REPLACE) {
-        victim_replace(t, e);
+        testbed_forget(t, e->forgets ? e->gone : 0);
+        testbed_launch(t, e->newcomers, e->seeds);
     }
-    for (struct host *h = t->host; h < t->host + t->scenario->machines; h++) {
-        if (!scenario_hits(e, h->index) || e->is_final || h->runs == 0) {
+    for (struct host *h = t->host; h < t->host + SCENARIO_MACHINES; h++) {
+        if (!scenario_hits(e, h->index) || e->gone != 0 || scenario_is_pause(e->failure)) {
             continue;
         }
         h->slowness = h->slow_period = 0;
@@ -373,9 +512,11 @@ testbed_mend(struct testbed *t, const struct episode *e)
             device_set(h, 0);
         }
         if (e->failure == FAILURE_LOST_REPLIES) {
-            tcp_break_between(&t->paths, e->victim, t->scenario->machines);
+            tcp_break_between(&t->paths, e->victim, SCENARIO_GATEWAY);
         } else if (e->failure == FAILURE_FREEZE) {
             host_stop(h, false);
+        } else if (e->failure == FAILURE_DISK_STALLS) {
+            host_stall_disk(h, false);
         } else if (!h->running) {
             host_start(h);
         }

@@ -8,22 +8,25 @@
 #include "../cluster/sim_host.h"
 #include "scenario.h"
 
-#define TESTBED_OPTIONS_MAX 16u
+#define TESTBED_OPTIONS_MAX 20u
 
 struct testbed {
     struct sim_clock world;
     struct sim_network paths;
     const struct scenario *scenario;
-    struct host host[SCENARIO_MACHINES_MAX];
+    struct machines machines;
+    struct host_ops ops;
+    struct host host[SCENARIO_MACHINES];
     struct host gateway;
     const char *options[TESTBED_OPTIONS_MAX]; /* of the gateway; a node adds its zone */
-    const char *node_options[SCENARIO_MACHINES_MAX][1 + TESTBED_OPTIONS_MAX];
-    char resync_rate[32];
-    usec_t spare_is_alone_until;         /* its "in sync" may be that of a cluster of one */
+    const char *node_options[SCENARIO_MACHINES][1 + TESTBED_OPTIONS_MAX];
+    char resync_rate[32], write_level[32], write_levels[64], pools[1024];
+    unsigned unseeded;                   /* the machines without join */
+    usec_t spare_is_alone_until;         /* its readiness may be that of a cluster of one */
     unsigned replicas, placement, rules; /* what the nodes ask for; indices of testbed.c */
 };
 
-/* Starts all processes but the spare. Stores s; it must outlive t. */
+/* Starts all processes but the spares. Stores s; it must outlive t. */
 void testbed_start(struct testbed *t, const struct scenario *s, uint64_t seed);
 /* Lets so much time pass. */
 void testbed_run(struct testbed *t, usec_t time);
@@ -39,6 +42,16 @@ void testbed_mend(struct testbed *t, const struct episode *e);
 
 /* Begins a planned stop. */
 void testbed_stop(struct testbed *t, unsigned machine);
+/* Starts new machines with these seeds. */
+void testbed_launch(struct testbed *t, unsigned machines, unsigned seeds);
+/* Gives stopped machines other seeds, and the gateway too. */
+void testbed_set_seeds(struct testbed *t, unsigned machines, unsigned seeds);
+/* Empties all files of stopped machines. */
+void testbed_wipe(struct testbed *t, unsigned machines);
+/* Lets an operator forget dead machines. Time passes while the nodes count them as alive. */
+void testbed_forget(struct testbed *t, unsigned machines);
+/* Ends the run if a stop takes too long. */
+void testbed_assert_stops_end(struct testbed *t);
 /* Lets time pass until all stops and drains have ended. */
 void testbed_await_exits(struct testbed *t);
 /* Returns how long a node may take to copy all its keys. */

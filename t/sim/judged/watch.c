@@ -10,7 +10,7 @@
 
 static struct timer timer;
 static struct slice watched;
-static char shown[SCENARIO_MACHINES_MAX][TEXT];
+static char shown[SCENARIO_MACHINES][TEXT];
 
 static void
 record_describe(void *text, const struct store_record *r)
@@ -34,7 +34,7 @@ watch_on_timer(void *arg)
 {
     struct testbed *t = arg;
 
-    for (unsigned i = 0; i <= t->scenario->nodes; i++) {
+    for (unsigned i = 0; i < SCENARIO_MACHINES; i++) {
         const struct host *h = &t->host[i];
         const struct view *v = h->running ? atomic_load(&h->node->view) : NULL;
         char text[TEXT] = " down";

@@ -1,4 +1,6 @@
 #include "workload.h"
+#include "cluster/isolation.h"
+#include "node/core/node.h"
 #include <stdio.h>
 
 #define STAMPEDE_TICKS 40U
@@ -7,6 +9,8 @@
 #define KEY_PAUSE      (3 * USEC_PER_MSEC) /* a version has the time at which a turn began */
 #define PATIENCE       (20 * USEC_PER_SEC) /* for a reply */
 #define SYNC_MAX       (90 * USEC_PER_SEC) /* after a failure has ended */
+#define READY_MAX      (60 * USEC_PER_SEC) /* after the start of a new node */
+#define BUSY_MAX       (9 * USEC_PER_SEC)
 #define PAGE_BYTES     24000u
 #define LONG_BYTES     50000u
 #define BACKLOG_MAX    (128u << 10) /* unsent bytes of a filler */
@@ -73,6 +77,18 @@ client_pick(struct workload *w, unsigned door)
     return &w->client[door + pick(w, WORKLOAD_CLIENTS) * w->doors];
 }
 
+/* A node without a data directory is a cluster of its own until it has found the others. */
+static bool
+node_opens(const struct workload *w, const struct host *h)
+{
+    bool is_new = h->index >= w->testbed->scenario->nodes && h->runs == 1;
+
+    if (is_new) {
+        return w->is_open[h->index] || w->ready_at[h->index] > w->testbed->spare_is_alone_until;
+    }
+    return h->is_up && (h->has_disk || !isolation_holds(atomic_load(&h->node->view)));
+}
+
 static void
 doors_update(struct workload *w)
 {
@@ -88,10 +104,7 @@ doors_update(struct workload *w)
             caller_hang_up(&w->crowd[door]);
         }
         w->runs[door] = h->runs;
-        w->is_open[door] =
-            door == w->doors - 1 || (door_runs(w, door) && h->is_up &&
-                                     (door != w->testbed->scenario->nodes || w->is_open[door] ||
-                                      w->in_sync_at[door] > w->testbed->spare_is_alone_until));
+        w->is_open[door] = door == SCENARIO_GATEWAY || (door_runs(w, door) && node_opens(w, h));
     }
 }
 
@@ -110,6 +123,7 @@ call_on_end(void *arg, uint32_t number)
     }
     if (c->verb == VERB_STATUS) {
         w->in_sync_at[c->door] = c->outcome == OUTCOME_OK ? c->began : 0;
+        w->ready_at[c->door] = c->is_ready ? c->began : 0;
     } else if (c->verb < VERB_PREFIX) {
         w->free_at[c->key] = c->ended + KEY_PAUSE;
     }
@@ -279,9 +293,10 @@ workload_on_tick(void *arg)
 void
 workload_init(struct workload *w, struct testbed *t)
 {
-    *w = (struct workload){ .testbed = t, .doors = t->scenario->machines + 1 };
+    *w = (struct workload){ .testbed = t, .doors = SCENARIO_GATEWAY + 1 };
     w->judge = (struct judge){ .ledger = &w->ledger,
                                .scenario = t->scenario,
+                               .machines = &t->machines,
                                .flashed_at = &t->world.flashed_at };
     w->config = (struct caller_config){ &t->paths, &w->ledger, w->doors - 1, call_on_end, w };
     rng_init(&w->rng, t->world.seed ^ UINT64_C(0x6c6f6164));
@@ -292,10 +307,10 @@ workload_init(struct workload *w, struct testbed *t)
         caller_init(&w->filler[i], &w->config, i);
         caller_init(&w->admin[i], &w->config, i);
         caller_init(&w->crowd[i], &w->config, i);
+        caller_init(&w->stranger[i], &w->config, i);
     }
     caller_init(&w->auditor, &w->config, w->doors - 1);
     caller_init(&w->flusher, &w->config, 0);
-    caller_init(&w->stranger, &w->config, t->scenario->nodes);
     timer_init(&w->tick, workload_on_tick, w);
     timer_set(&t->world, &w->tick, now_of(w) + TICK);
 }
@@ -362,21 +377,78 @@ workload_audit(struct workload *w, enum level level, bool reads_first)
 }
 
 void
-workload_await_sync(struct workload *w)
+workload_play(struct workload *w, usec_t time)
+{
+    usec_t busy = time < BUSY_MAX ? time : BUSY_MAX / 2;
+
+    w->pace = WORKLOAD_RUNS;
+    testbed_run(w->testbed, busy);
+    w->pace = WORKLOAD_IDLES;
+    testbed_run(w->testbed, time - busy);
+}
+
+/* Returns one of the running doors that has not said so since that time; w->doors if all have. */
+static unsigned
+door_find_silent(const struct workload *w, const usec_t *said_at, unsigned doors, usec_t since)
+{
+    unsigned i = 0;
+
+    while (i < w->doors && ((doors >> i & 1) == 0 || said_at[i] > since || !door_runs(w, i))) {
+        i++;
+    }
+    return i;
+}
+
+void
+workload_observe(struct workload *w, usec_t time)
 {
     usec_t began = now_of(w);
 
-    for (unsigned i = 0; i < w->doors; i++) {
-        if (w->in_sync_at[i] > began || !door_runs(w, i)) {
-            continue;
-        }
-        if (now_of(w) - began > SYNC_MAX + 2 * testbed_copy_time(w->testbed)) {
-            scenario_print(w->testbed->scenario);
-            sim_fail(&w->testbed->world, "the cluster does not get in sync: door %u", i);
-        }
-        testbed_run(w->testbed, TICK);
-        i = UINT32_MAX;
+    w->pace = WORKLOAD_IDLES;
+    while (now_of(w) < began + time &&
+           door_find_silent(w, w->in_sync_at, UINT32_MAX, began + time / 3) < w->doors) {
+        testbed_run(w->testbed, 10 * TICK);
     }
+}
+
+/* Returns false if a door has not said so by then, and that is listed. */
+static bool
+doors_await(struct workload *w, enum symptom symptom, unsigned doors, usec_t until)
+{
+    const usec_t *said_at = symptom == SYMPTOM_JOINS_LATE ? w->ready_at : w->in_sync_at;
+    const struct scenario *s = w->testbed->scenario;
+    usec_t began = now_of(w);
+
+    for (unsigned door; (door = door_find_silent(w, said_at, doors, began)) < w->doors;) {
+        if (now_of(w) <= until) {
+            testbed_run(w->testbed, TICK);
+        } else if (breach_is_listed(s, symptom, LEVEL_ONE, now_of(w), now_of(w))) {
+            return false;
+        } else {
+            scenario_print(s);
+            sim_fail(&w->testbed->world, "%s: door %u",
+                     symptom == SYMPTOM_JOINS_LATE ? "a new node does not get ready"
+                                                   : "the cluster does not get in sync",
+                     door);
+        }
+    }
+    return true;
+}
+
+bool
+workload_await_sync(struct workload *w)
+{
+    return doors_await(w, SYMPTOM_NEVER_IN_SYNC, UINT32_MAX,
+                       now_of(w) + SYNC_MAX + 2 * testbed_copy_time(w->testbed));
+}
+
+void
+workload_await_ready(struct workload *w, unsigned machines, usec_t from)
+{
+    from = from > now_of(w) ? from : now_of(w);
+    w->pace = WORKLOAD_IDLES;
+    (void)doors_await(w, SYMPTOM_JOINS_LATE, machines,
+                      from + READY_MAX + 2 * testbed_copy_time(w->testbed));
 }
 
 void
@@ -387,7 +459,7 @@ workload_flush(struct workload *w, unsigned door)
 }
 
 void
-workload_clear_stranger(struct workload *w)
+workload_clear_stranger(struct workload *w, unsigned door)
 {
     static const char *const removals[] = { "flush_all", "flush_all", "flush_all 1",
                                             "delete_prefix a:\r\ndelete_prefix q:" };
@@ -396,10 +468,18 @@ workload_clear_stranger(struct workload *w)
     for (unsigned key = pick(w, 8); key < LEDGER_KEYS; key += 8) {
         snprintf(line, sizeof line, "set %s 0 0 1\r\n1\r\ndelete %s", ledger_name(key),
                  ledger_name(key));
-        caller_tell(&w->stranger, line);
+        caller_tell(&w->stranger[door], line);
     }
-    caller_tell(&w->stranger, removals[pick(w, sizeof removals / sizeof *removals)]);
-    caller_tell(&w->stranger, "set stranger 0 0 1\r\n1");
+    caller_tell(&w->stranger[door], removals[pick(w, sizeof removals / sizeof *removals)]);
+    caller_tell(&w->stranger[door], "set stranger 0 0 1\r\n1");
+}
+
+void
+workload_ask_stranger(struct workload *w, unsigned door)
+{
+    for (unsigned i = 0; w->testbed->scenario->top_level == LEVEL_QUORUM && i < 16; i++) {
+        key_call(w, &w->client[door], ledger_key(LEVEL_QUORUM, GROUP_SESSION, i), VERB_LOOK);
+    }
 }
 
 void

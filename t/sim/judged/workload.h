@@ -5,7 +5,7 @@
  * memory and flash full, and keys that expire at once. The operator asks the nodes for their
  * status. Each reply goes to the judge, and a broken promise ends the process.
  *
- * Clients avoid a node that does not run, and a new node until it has said "in sync".
+ * Clients avoid a node that does not run, and a new node until it has said that it is ready.
  */
 #pragma once
 #include "base/rng.h"
@@ -13,7 +13,7 @@
 #include "judge.h"
 #include "testbed.h"
 
-#define WORKLOAD_DOORS_MAX (SCENARIO_MACHINES_MAX + 1)
+#define WORKLOAD_DOORS_MAX (SCENARIO_MACHINES + 1)
 #define WORKLOAD_CLIENTS   3u /* at each door */
 
 struct workload {
@@ -25,10 +25,11 @@ struct workload {
     unsigned doors;
     struct caller client[WORKLOAD_DOORS_MAX * WORKLOAD_CLIENTS];
     struct caller filler[WORKLOAD_DOORS_MAX], admin[WORKLOAD_DOORS_MAX], crowd[WORKLOAD_DOORS_MAX];
-    struct caller auditor, flusher, stranger;
+    struct caller auditor, flusher, stranger[WORKLOAD_DOORS_MAX];
     usec_t free_at[LEDGER_KEYS];           /* when the next call on that key may begin */
     usec_t touched_at[LEDGER_KEYS];        /* likewise for a touch */
     usec_t in_sync_at[WORKLOAD_DOORS_MAX]; /* when the last status that said so was asked for */
+    usec_t ready_at[WORKLOAD_DOORS_MAX];   /* likewise for its readiness */
     bool is_open[WORKLOAD_DOORS_MAX];      /* clients use it */
     unsigned runs[WORKLOAD_DOORS_MAX];     /* of the process that its clients know */
     unsigned fillers, ticks;
@@ -46,12 +47,22 @@ void workload_fill(struct workload *w);
 void workload_rest(struct workload *w);
 /* Looks up the sessions and lists of a level through the gateway, while the workload rests. */
 void workload_audit(struct workload *w, enum level level, bool reads_first);
-/* Waits until all nodes and the gateway say "in sync". */
-void workload_await_sync(struct workload *w);
+/* Lets the clients run for a time. They idle in most of a long one, to save CPU time. */
+void workload_play(struct workload *w, usec_t time);
+/* Lets the clients idle for a time, or until all say "in sync" and a while has passed. */
+void workload_observe(struct workload *w, usec_t time);
+/* Waits until all nodes and the gateway say "in sync". Returns false if they never do, and that is
+ * listed (breach.h). */
+bool workload_await_sync(struct workload *w);
+/* Waits until new nodes are ready, or too late and that is listed. Their minute begins now, or at
+ * `from` if that is later. */
+void workload_await_ready(struct workload *w, unsigned machines, usec_t from);
 
 /* These return at once. */
 void workload_flush(struct workload *w, unsigned door);
 /* Removes keys of the ledger on a new node that has not met the cluster, in one of several ways. */
-void workload_clear_stranger(struct workload *w);
+void workload_clear_stranger(struct workload *w, unsigned door);
+/* Looks up keys at quorum on a node that has not found its cluster, and must refuse them. */
+void workload_ask_stranger(struct workload *w, unsigned door);
 /* Lets the gateway's clients send a bump each, and then writes so many keys through that node. */
 void workload_burst(struct workload *w, unsigned door, unsigned writes);

@@ -1,0 +1,106 @@
+#include "availability.h"
+
+#define SECONDS(n)  ((n)*USEC_PER_SEC)
+#define SERVES      SECONDS(10) /* after a machine has come or gone, or a disk has begun to hang */
+#define ALL_WAITS   SECONDS(30) /* after a start, for an absent node that can have a newer value */
+#define REPLY_TAKES SECONDS(3)
+
+bool
+availability_applies(enum failure f)
+{
+    return f >= FAILURE_STOP_ALL && f < FAILURE_ABSENCE;
+}
+
+/* Returns the members that do not run with their data. */
+static unsigned
+absent_of(const struct judge *j, const struct episode *e)
+{
+    return e->members & (~j->machines->running | e->wiped);
+}
+
+/* True if every key has most of its replicas, and the members have a majority. */
+static bool
+majority_runs(const struct judge *j, const struct episode *e)
+{
+    return scenario_keeps_majority(e, absent_of(j, e));
+}
+
+/* Returns the last time at which the call has had no right to be served yet. */
+static usec_t
+time_of(const struct call *c)
+{
+    usec_t began = c->began + c->lag;
+
+    return c->ended - REPLY_TAKES > began ? c->ended - REPLY_TAKES : began;
+}
+
+static bool
+outage_allows_error(const struct judge *j, const struct episode *e, const struct call *c)
+{
+    const struct machines *m = j->machines;
+    enum level level = judge_level(j, c->key);
+
+    if (c->ended < e->second) {
+        return c->door == e->victim; /* so far it is the stop of one node */
+    }
+    if (m->running == 0 || time_of(c) < m->changed_at + SERVES) {
+        return true;
+    }
+    if (c->verb >= VERB_PREFIX) {
+        return absent_of(j, e) != 0; /* an absent node could bring the keys back */
+    }
+    if (level == LEVEL_ALL) {
+        return absent_of(j, e) != 0 && time_of(c) < m->started_at + ALL_WAITS;
+    }
+    return level == LEVEL_QUORUM && !majority_runs(j, e);
+}
+
+/* A node that stops in order causes no error at other doors. Only quorum keys may wait for it. */
+static bool
+turnover_allows_error(const struct judge *j, const struct episode *e, const struct call *c)
+{
+    return (scenario_hits(e, c->door) && (j->machines->stopped >> c->door & 1) != 0) ||
+           (c->verb < VERB_PREFIX && judge_level(j, c->key) == LEVEL_QUORUM &&
+            time_of(c) < j->machines->changed_at + SERVES);
+}
+
+bool
+availability_allows_error(const struct judge *j, const struct episode *e, const struct call *c)
+{
+    if (scenario_is_outage(e->failure)) {
+        return outage_allows_error(j, e, c);
+    }
+    if (e->failure == FAILURE_DISK_STALLS) {
+        return time_of(c) < e->began + SERVES;
+    }
+    if (scenario_is_pause(e->failure)) {
+        /* It waits as in TCP, whose pauses between two retransmissions double. */
+        return c->outcome < OUTCOME_ERROR && time_of(c) < e->began + 2 * e->span;
+    }
+    return turnover_allows_error(j, e, c);
+}
+
+/* True if the value may be only on a node that is absent, or has only just returned. */
+static bool
+value_is_away(const struct judge *j, const struct episode *e, const struct call *c)
+{
+    return judge_level(j, c->key) != LEVEL_QUORUM && c->ended >= e->second &&
+           c->began <= e->healed &&
+           (absent_of(j, e) != 0 || c->began < j->machines->changed_at + SERVES);
+}
+
+bool
+availability_allows_miss(const struct judge *j, const struct call *write, const struct call *c)
+{
+    const struct scenario *s = j->scenario;
+
+    for (const struct episode *e = s->episode; e < s->episode + s->count; e++) {
+        bool is_lost = judge_level(j, c->key) < e->loses_below && write->began <= e->lost_at;
+
+        if (scenario_is_outage(e->failure) && c->ended >= e->began &&
+            (is_lost || value_is_away(j, e, c))) {
+            return true;
+        }
+    }
+    return false;
+}

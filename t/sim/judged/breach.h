@@ -1,0 +1,40 @@
+/*
+ * breach.h - ends the run at a broken promise, unless t/sim/broken_promises.def lists it.
+ *
+ * Only a lack of service can be listed. An outdated or wrong value always ends the run.
+ */
+#pragma once
+#include "ledger.h"
+#include "scenario.h"
+
+#define BREACH_ROWS_MAX 64U
+
+enum symptom {
+    SYMPTOM_FAILS,  /* a command gets an error, a late reply or none */
+    SYMPTOM_MISSES, /* a key misses during the episode */
+    SYMPTOM_LOSES,  /* a key from before its end still misses afterwards */
+    SYMPTOM_JOINS_LATE,
+    SYMPTOM_NEVER_IN_SYNC,
+};
+
+struct breach_row {
+    enum failure kind;
+    enum symptom symptom;
+    unsigned levels; /* a bit for each; 0: the symptom has no level */
+    uint64_t seed;   /* with --only, this seed or one of the next few shows it */
+    const char *promise;
+};
+
+extern const struct breach_row breach_rows[];
+extern const unsigned breach_row_count;
+/* A bit for each row that this run has shown. */
+extern uint64_t breach_rows_shown;
+/* True: the list excuses nothing. */
+extern bool breach_is_strict;
+
+/* True if the list has the symptom for an episode that was under way between the two times.
+ * level: that of the key, for the first three symptoms. */
+bool breach_is_listed(const struct scenario *s, enum symptom symptom, enum level level, usec_t from,
+                      usec_t until);
+/* Prints a row and a count of seeds to stdout. */
+void breach_row_print(const struct breach_row *row, uint64_t seeds);

@@ -1,0 +1,189 @@
+#include "outage.h"
+
+#define SECONDS(n) ((n)*USEC_PER_SEC)
+#define STEP       (100 * USEC_PER_MSEC)
+#define SAVED      SECONDS(10) /* every data directory has all writes by then */
+#define OBSERVED   SECONDS(40) /* beyond the longest wait that is promised to end */
+
+static usec_t
+now_of(const struct workload *w)
+{
+    return w->testbed->world.now;
+}
+
+static void
+idle(struct workload *w, usec_t time)
+{
+    w->pace = WORKLOAD_IDLES;
+    testbed_run(w->testbed, time);
+}
+
+/* -- going down -------------------------------------------------------------------------------- */
+
+/* The writers stop before the last nodes do, as doc/cluster.md asks. */
+static void
+stops_play(struct workload *w, struct episode *e)
+{
+    struct testbed *t = w->testbed;
+
+    if (e->is_audited || e->pace == 0) {
+        workload_rest(w);
+        testbed_run(t, 1500 * USEC_PER_MSEC);
+    }
+    e->began = now_of(w);
+    for (unsigned i = 0; i < e->order_count; i++) {
+        e->second = i == 1 ? now_of(w) : e->second;
+        testbed_stop(t, e->order[i]);
+        if (e->pace != 0) {
+            w->pace = e->is_audited || i + 2 >= e->order_count ? WORKLOAD_RESTS : WORKLOAD_IDLES;
+            testbed_await_exits(t);
+            w->pace = w->pace == WORKLOAD_IDLES ? WORKLOAD_RUNS : w->pace;
+            testbed_run(t, e->pace);
+        }
+    }
+    testbed_await_exits(t);
+}
+
+/* What a crash of all nodes loses depends on fsync, so the writers rest before it. */
+static void
+power_cut(struct workload *w, struct episode *e)
+{
+    if (e->failure == FAILURE_BLACKOUT) {
+        workload_rest(w);
+        testbed_run(w->testbed, SAVED);
+    }
+    e->began = e->second = now_of(w);
+    for (unsigned i = 0; i < e->order_count; i++) {
+        host_crash(&w->testbed->host[e->order[i]], true);
+    }
+}
+
+/* Each machine stops at its time, and starts a span after its process has ended. */
+static void
+reboots_play(struct workload *w, struct episode *e)
+{
+    struct testbed *t = w->testbed;
+    usec_t down_at[SCENARIO_MACHINES] = { 0 };
+    unsigned stopped = 0, back = 0;
+
+    e->began = now_of(w);
+    while (back != e->victims) {
+        if (stopped < e->order_count && now_of(w) >= e->began + stopped * e->pace) {
+            e->second = stopped == 1 ? now_of(w) : e->second;
+            testbed_stop(t, e->order[stopped++]);
+        }
+        for (unsigned i = 0; i < stopped; i++) {
+            struct host *h = &t->host[e->order[i]];
+
+            down_at[i] = down_at[i] == 0 && !h->running ? now_of(w) : down_at[i];
+            if (down_at[i] != 0 && !h->running && now_of(w) >= down_at[i] + e->span) {
+                e->alone = back == 0 ? now_of(w) : e->alone;
+                back |= 1U << h->index;
+                host_start(h);
+            }
+        }
+        testbed_assert_stops_end(t);
+        idle(w, STEP);
+    }
+}
+
+/* -- coming back ------------------------------------------------------------------------------- */
+
+static void
+starts_play(struct workload *w, struct episode *e, unsigned machines, usec_t pace)
+{
+    for (unsigned i = 0; i < e->order_count; i++) {
+        struct host *h = &w->testbed->host[e->order[i]];
+
+        if ((machines >> h->index & 1) != 0 && !h->running) {
+            e->alone = e->alone < now_of(w) ? e->alone : now_of(w);
+            host_start(h);
+            if (pace != 0) {
+                idle(w, pace);
+            }
+        }
+    }
+}
+
+/* Some machines start long before the others, and clients use them meanwhile. */
+static void
+early_play(struct workload *w, struct episode *e)
+{
+    testbed_run(w->testbed, SECONDS(1));
+    starts_play(w, e, e->early, 0);
+    w->pace = e->is_audited ? WORKLOAD_RESTS : WORKLOAD_IDLES;
+    testbed_run(w->testbed, e->span);
+    workload_rest(w);
+    workload_audit(w, LEVEL_ALL, true);
+    w->pace = e->is_audited ? WORKLOAD_RESTS : WORKLOAD_RUNS;
+    testbed_run(w->testbed, SECONDS(2));
+}
+
+static void
+returns_play(struct workload *w, struct episode *e)
+{
+    testbed_wipe(w->testbed, e->wiped);
+    if (e->failure == FAILURE_FRESH_START) {
+        testbed_set_seeds(w->testbed, e->members, e->seeds);
+    }
+    if (e->early != 0) {
+        early_play(w, e);
+    } else {
+        testbed_run(w->testbed, e->span);
+    }
+    starts_play(w, e, e->victims & ~e->gone, e->start_pace);
+}
+
+/* -- machines that never return ---------------------------------------------------------------- */
+
+static void
+gone_replace(struct workload *w, struct episode *e)
+{
+    const struct scenario *s = w->testbed->scenario;
+    bool has_majority = scenario_keeps_majority(e, e->gone | e->wiped);
+    usec_t may_join_at = 0;
+
+    workload_observe(w, OBSERVED);
+    if (e->forgets || (!has_majority && s->top_level == LEVEL_QUORUM)) {
+        e->forgets = true;
+        e->lost_at = has_majority ? e->lost_at : INT64_MAX;
+        testbed_forget(w->testbed, e->gone);
+    } else if (!has_majority) {
+        may_join_at = e->began + SCENARIO_REMOVE_DEAD_AFTER;
+    }
+    testbed_launch(w->testbed, e->newcomers, e->seeds);
+    workload_await_ready(w, e->newcomers, may_join_at);
+}
+
+/* Returns the lowest level whose acknowledged writes all have to outlast the episode. */
+static enum level
+level_that_stays(const struct scenario *s, const struct episode *e)
+{
+    unsigned lost = e->gone | e->wiped;
+    /* A node that has stopped later may have the only copy of a newer value. */
+    bool later_is_lost = e->pace != 0 && (lost & ~(1U << e->order[0])) != 0;
+
+    if (!scenario_keeps_majority(e, lost) || (e->failure == FAILURE_BLACKOUT && s->is_full)) {
+        return LEVELS; /* a power cut empties the flash files */
+    }
+    return later_is_lost ? LEVEL_QUORUM : lost != 0 ? LEVEL_ALL : LEVEL_ONE;
+}
+
+void
+outage_play(struct workload *w, struct episode *e)
+{
+    e->loses_below = level_that_stays(w->testbed->scenario, e);
+    if (e->failure == FAILURE_REBOOTS) {
+        reboots_play(w, e);
+    } else {
+        (e->failure >= FAILURE_BLACKOUT ? power_cut : stops_play)(w, e);
+        e->lost_at = now_of(w);
+        returns_play(w, e);
+    }
+    if (e->gone != 0) {
+        gone_replace(w, e);
+    } else if (e->failure == FAILURE_FRESH_START) {
+        workload_await_ready(w, e->members, 0);
+    }
+    e->lost_at = e->lost_at < now_of(w) ? e->lost_at : now_of(w);
+}
