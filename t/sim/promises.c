@@ -5,10 +5,10 @@
  * get, and the failures of the scenario.
  *
  * usage: promises [--seed N] [--seeds N] [--only EPISODE] [--changes] [--copies] [--strict]
- *                 [--trace] [--watch KEY]
+ *                 [--mutant NAME] [--trace] [--watch KEY]
  *
- * Without arguments it runs each kind of episode once, and with LONG_RUN (effort.h) 77 more seeds
- * and the mutants. Each of several seeds runs in a process of its own, so that all failing ones are
+ * Without arguments it runs each kind of episode once, and with LONG_RUN (effort.h) 77 more seeds,
+ * the rows of broken_promises.def and the mutants. Each of several seeds runs in a process of its own, so that all failing ones are
  * listed.
  */
 #include "effort.h"
@@ -47,13 +47,14 @@ static struct workload workload;
 static void
 seed_choose(const struct options *o, uint64_t seed)
 {
-    static char repeat[96];
+    static char repeat[128];
 
-    snprintf(repeat, sizeof repeat, "t/sim/promises --seed %" PRIu64 "%s%s%s%s%s", seed,
+    snprintf(repeat, sizeof repeat, "t/sim/promises --seed %" PRIu64 "%s%s%s%s%s%s%s", seed,
              o->only != FAILURES ? " --only " : "",
              o->only != FAILURES ? scenario_word(o->only) : "",
              o->asserts_copies ? " --copies" : "", o->changes ? " --changes" : "",
-             breach_is_strict ? " --strict" : "");
+             breach_is_strict ? " --strict" : "", mutant_current != MUTANT_NONE ? " --mutant " : "",
+             mutant_current != MUTANT_NONE ? mutant_rows[mutant_current].word : "");
     scenario_draw(&scenario, seed, o->only, o->changes);
     testbed.world.repeat = repeat;
 }
@@ -199,22 +200,76 @@ kinds_run(struct totals *sum)
     }
 }
 
-/* Returns false unless a crash of some seed exposes the mutant. Overwrites *sum. */
+/* Returns false unless some seed exposes the mutant. Overwrites *sum. */
 static bool
 mutant_is_found(enum mutant m, struct totals *sum)
 {
+    const struct mutant_row *row = &mutant_rows[m];
+
     *sum = (struct totals){ 0 };
     if (process_forks(0)) {
         mutant_current = m;
         sim_need(freopen("/dev/null", "w", stdout) && freopen("/dev/null", "w", stderr));
-        for (uint64_t seed = 0; seed < MUTANT_SEEDS && sum->passed == sum->seeds; seed += 10) {
-            seeds_run((struct options){ .seed = seed, .seeds = 10, .only = FAILURE_CRASH }, sum);
+        for (uint64_t n = 0; n < MUTANT_SEEDS && sum->passed == sum->seeds; n += 5) {
+            seeds_run((struct options){ .seed = row->seed + n, .seeds = 5, .only = row->only }, sum);
         }
         _exit(0);
     }
-    printf("promises: mutant %s fails %" PRIu64 " of %" PRIu64 " seeds\n", mutant_word(m),
+    printf("promises: mutant %s fails %" PRIu64 " of %" PRIu64 " seeds\n", row->word,
            sum->seeds - sum->passed, sum->seeds);
     return sum->passed < sum->seeds;
+}
+
+/* Returns false if a row of the list no longer shows, or its seed fails. */
+static bool
+broken_rows_run(struct totals *sum)
+{
+    bool is_right = true;
+
+    for (unsigned i = 0; i < breach_row_count; i++) {
+        struct options o = { .seed = breach_rows[i].seed, .seeds = 1, .only = breach_rows[i].kind };
+
+        if (sum->broken[i] == 0) {
+            seeds_run(o, sum);
+        }
+        if (sum->broken[i] == 0 && o.only != FAILURES) {
+            o.only = FAILURES;
+            seeds_run(o, sum);
+        }
+        if (sum->broken[i] == 0) {
+            breach_row_print(&breach_rows[i], 0);
+            printf("promises: remove that row of broken_promises.def, or give it another seed\n");
+            is_right = false;
+        }
+    }
+    return is_right;
+}
+
+/* Returns false if the option is unknown, or its value. */
+static bool
+option_take(struct options *o, const char *name, const char *value)
+{
+    if (strcmp(name, "--seed") == 0 || strcmp(name, "--seeds") == 0) {
+        *(name[6] == 's' ? &o->seeds : &o->seed) = strtoull(value, NULL, 10);
+        return true;
+    }
+    if (strcmp(name, "--watch") == 0) {
+        o->watched = value;
+        return true;
+    }
+    for (enum failure f = 0; strcmp(name, "--only") == 0 && f < FAILURES; f++) {
+        if (strcmp(value, scenario_word(f)) == 0) {
+            o->only = f;
+            return true;
+        }
+    }
+    for (enum mutant m = 0; strcmp(name, "--mutant") == 0 && m < MUTANTS; m++) {
+        if (strcmp(value, mutant_rows[m].word) == 0) {
+            mutant_current = m;
+            return true;
+        }
+    }
+    return false;
 }
 
 static struct options
@@ -224,11 +279,6 @@ options_parse(int argc, char **argv)
 
     for (int i = 1; i < argc; i++) {
         const char *name = argv[i], *value = i + 1 < argc ? argv[i + 1] : "";
-        unsigned failure = 0;
-
-        while (failure < FAILURES && strcmp(value, scenario_word((enum failure)failure)) != 0) {
-            failure++;
-        }
         bool *flag = strcmp(name, "--trace") == 0     ? &o.traces
                      : strcmp(name, "--copies") == 0  ? &o.asserts_copies
                      : strcmp(name, "--changes") == 0 ? &o.changes
@@ -239,13 +289,7 @@ options_parse(int argc, char **argv)
             *flag = true;
             continue;
         }
-        if (strcmp(name, "--seed") == 0 || strcmp(name, "--seeds") == 0) {
-            *(name[6] == 's' ? &o.seeds : &o.seed) = strtoull(value, NULL, 10);
-        } else if (strcmp(name, "--watch") == 0) {
-            o.watched = value;
-        } else if (strcmp(name, "--only") == 0 && failure < FAILURES) {
-            o.only = (enum failure)failure;
-        } else {
+        if (!option_take(&o, name, value)) {
             fprintf(stderr, "promises: unknown option or value: %s %s\n", name, value);
             exit(2);
         }
@@ -270,6 +314,7 @@ main(int argc, char **argv)
     struct options o = options_parse(argc, argv);
     struct totals *sum =
         mmap(NULL, sizeof *sum, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    bool is_right = true;
 
     sim_need(sum != MAP_FAILED);
     if (argc > 1 && o.seeds == 1) { /* in this process, for a debugger */
@@ -289,6 +334,7 @@ main(int argc, char **argv)
                                         .asserts_copies = true },
                       sum);
         }
+        is_right = !effort_is_long() || broken_rows_run(sum);
     } else {
         seeds_run(o, sum);
     }
@@ -300,7 +346,7 @@ main(int argc, char **argv)
         printf("promises: that is less than %u %%, so the checks say too little\n", EXACT_PERCENT);
         return 1;
     }
-    bool is_right = sum->passed == sum->seeds;
+    is_right &= sum->passed == sum->seeds;
 
     for (unsigned m = MUTANT_UNKEPT; argc == 1 && is_right && m < effort(0, MUTANTS); m++) {
         is_right = mutant_is_found((enum mutant)m, sum);

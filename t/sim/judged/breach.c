@@ -5,6 +5,8 @@
 
 enum { ONE = 1 << LEVEL_ONE, ALL = 1 << LEVEL_ALL, QUORUM = 1 << LEVEL_QUORUM };
 
+#define FAILURE_ANY FAILURES
+
 const struct breach_row breach_rows[] = {
 #define BROKEN(kind, symptom, levels, seed, promise)                                               \
     { FAILURE_##kind, SYMPTOM_##symptom, levels, seed, promise },
@@ -20,7 +22,7 @@ _Static_assert(sizeof breach_rows / sizeof *breach_rows <= BREACH_ROWS_MAX, "a b
 static bool
 row_matches(const struct breach_row *row, enum failure kind, enum symptom symptom, enum level level)
 {
-    return row->kind == kind && row->symptom == symptom &&
+    return (row->kind == kind || row->kind == FAILURE_ANY) && row->symptom == symptom &&
            (row->levels == 0 || (row->levels >> level & 1) != 0);
 }
 
@@ -44,6 +46,6 @@ breach_is_listed(const struct scenario *s, enum symptom symptom, enum level leve
 void
 breach_row_print(const struct breach_row *row, uint64_t seeds)
 {
-    printf("promises: broken in %4" PRIu64 " seeds by %s: %s\n", seeds, scenario_word(row->kind),
+    printf("promises: broken in %4" PRIu64 " seeds by %s: %s\n", seeds, row->kind != FAILURE_ANY ? scenario_word(row->kind) : "any",
            row->promise);
 }

@@ -15,13 +15,14 @@ enum symptom {
     SYMPTOM_LOSES,  /* a key from before its end still misses afterwards */
     SYMPTOM_JOINS_LATE,
     SYMPTOM_NEVER_IN_SYNC,
+    SYMPTOM_AWAITS_COPY, /* a quorum key with two replicas fails after the end of the failure */
 };
 
 struct breach_row {
-    enum failure kind;
+    enum failure kind; /* FAILURES: any */
     enum symptom symptom;
     unsigned levels; /* a bit for each; 0: the symptom has no level */
-    uint64_t seed;   /* with --only, this seed or one of the next few shows it */
+    uint64_t seed;   /* it shows the row, with or without --only */
     const char *promise;
 };
 

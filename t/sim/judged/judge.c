@@ -553,6 +553,18 @@ service_judge(const struct judge *j, const struct call *c)
     return is_late && !may_fail(j, c) ? "a command has waited for more than 3 s" : NULL;
 }
 
+static enum symptom
+symptom_of(const struct judge *j, const struct call *c)
+{
+    const struct episode *e = episode_of(j, is_any, c);
+    bool is_quorum = c->verb < VERB_PREFIX && judge_level(j, c->key) == LEVEL_QUORUM;
+
+    return is_quorum && e != NULL && !availability_applies(e->failure) && e->replicas == 2 &&
+                   c->began > e->ended
+               ? SYMPTOM_AWAITS_COPY
+               : SYMPTOM_FAILS;
+}
+
 /* True if the call has not found a key that had to exist, and that is not listed. */
 static bool
 key_is_lost(struct judge *j, const struct call *c)
@@ -581,7 +593,8 @@ judge_call(struct judge *j, const struct call *c)
         return status_judge(j, c);
     }
     wrong = service_judge(j, c);
-    if (wrong != NULL && !breach_is_listed(j->scenario, SYMPTOM_FAILS, level, c->began, c->ended)) {
+    if (wrong != NULL &&
+        !breach_is_listed(j->scenario, symptom_of(j, c), level, c->began, c->ended)) {
         return wrong;
     }
     if (c->outcome >= OUTCOME_ERROR || c->verb == VERB_SET || c->verb >= VERB_PREFIX) {

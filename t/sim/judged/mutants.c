@@ -1,7 +1,11 @@
 #include "mutants.h"
+#include "cluster/isolation.h"
 #include "ledger.h"
+#include "membership/decisions/membership_restore.h"
+#include "membership/repair/membership_first_run.h"
 #include "node/core/near_table.h"
 #include "node/forward/near_copy.h"
+#include "node/wal/wal_buffer.h"
 #include "store/store_pools.h"
 #include "store/store_replication.h"
 #include <string.h>
@@ -12,14 +16,18 @@ enum mutant mutant_current;
 static const struct sim_clock *world; /* NULL until the first failure */
 static usec_t failed_at;
 
-const char *
-mutant_word(enum mutant m)
-{
-    static const char *const word[MUTANTS] = { "none",     "unkept", "shy",    "heedless",
-                                               "poolless", "deaf",   "lagging" };
-
-    return word[m];
-}
+const struct mutant_row mutant_rows[MUTANTS] = {
+    [MUTANT_NONE] = { "none", FAILURES, 0 },
+    [MUTANT_UNKEPT] = { "unkept", FAILURE_CRASH, 0 },
+    [MUTANT_SHY] = { "shy", FAILURE_CRASH, 0 },
+    [MUTANT_HEEDLESS] = { "heedless", FAILURE_CRASH, 0 },
+    [MUTANT_POOLLESS] = { "poolless", FAILURE_CRASH, 0 },
+    [MUTANT_DEAF] = { "deaf", FAILURE_CRASH, 0 },
+    [MUTANT_LAGGING] = { "lagging", FAILURE_CRASH, 0 },
+    [MUTANT_FOUNDING] = { "founding", FAILURE_WIPED, 0 },
+    [MUTANT_STRAY] = { "stray", FAILURE_LONE_JOIN, 0 },
+    [MUTANT_BURYING] = { "burying", FAILURES, 0 },
+};
 
 __typeof__(store_set_keeper) __real_store_set_keeper, __wrap_store_set_keeper;
 
@@ -69,6 +77,52 @@ __wrap_near_copy_find(struct worker *w, const struct command *c, struct near_cop
         ret->asked += LEDGER_NEAR;
     }
     return is_found;
+}
+
+__typeof__(membership_restore_on_ring) __real_membership_restore_on_ring,
+    __wrap_membership_restore_on_ring;
+
+void
+__wrap_membership_restore_on_ring(struct membership *c, const struct vote_ring *r,
+                                  const struct ring_entries *entries, usec_t now)
+{
+    if (mutant_current != MUTANT_FOUNDING) {
+        __real_membership_restore_on_ring(c, r, entries, now);
+    }
+}
+
+__typeof__(membership_first_run_lacks_files) __real_membership_first_run_lacks_files,
+    __wrap_membership_first_run_lacks_files;
+
+bool
+__wrap_membership_first_run_lacks_files(const struct membership *c)
+{
+    return mutant_current != MUTANT_FOUNDING && __real_membership_first_run_lacks_files(c);
+}
+
+__typeof__(isolation_lacks_seeds) __real_isolation_lacks_seeds, __wrap_isolation_lacks_seeds;
+
+bool
+__wrap_isolation_lacks_seeds(const struct view *v)
+{
+    return mutant_current != MUTANT_STRAY && __real_isolation_lacks_seeds(v);
+}
+
+__typeof__(wal_buffer_put_touch) __real_wal_buffer_put_touch, __wrap_wal_buffer_put_touch;
+
+void
+__wrap_wal_buffer_put_touch(struct wal_buffer *b, unsigned lane, struct store_ctx *c,
+                            const struct store_record *r)
+{
+    struct store_hit hit;
+
+    if (mutant_current == MUTANT_BURYING &&
+        __real_store_get(c, r->key, store_hash(r->key), STORE_PEEK | STORE_NO_VALUE, &hit) !=
+            STORE_HIT) {
+        wal_buffer_put_gone(b, lane, c, r->key, r->version);
+    } else {
+        __real_wal_buffer_put_touch(b, lane, c, r);
+    }
 }
 
 void

@@ -12,12 +12,21 @@ enum mutant {
     MUTANT_POOLLESS, /* the store knows no pools */
     MUTANT_DEAF,     /* a gateway's copies outlast its own writes */
     MUTANT_LAGGING,  /* ... or the time of their pool */
+    MUTANT_FOUNDING, /* nodes with files join the cluster that an empty node has founded */
+    MUTANT_STRAY,    /* nodes that have not found their cluster serve quorum keys */
+    MUTANT_BURYING,  /* a replica logs a touch without its value as the removal of that version */
     MUTANTS
 };
 
 extern enum mutant mutant_current;
 
-/* Returns a static word. */
-const char *mutant_word(enum mutant m);
+struct mutant_row {
+    const char *word;
+    enum failure only; /* as --only; FAILURES: any episodes */
+    uint64_t seed;     /* this seed exposes it, or one of the next few */
+};
+
+extern const struct mutant_row mutant_rows[MUTANTS];
+
 /* Call when the failure of an episode has begun. */
 void mutant_on_failure(struct testbed *t);

@@ -480,6 +480,23 @@ episode_add(struct draft *d, enum failure kind)
     s->episode[s->count++] = e;
 }
 
+/* Adds an outage that all machines return from together. It shows what their logs have kept. */
+static void
+recovery_add(struct draft *d)
+{
+    struct scenario *s = d->scenario;
+    struct episode *e = &s->episode[s->count++];
+    struct draft before = *d;
+
+    do {
+        struct rng r = d->rng;
+
+        *d = before;
+        d->rng = r;
+        *e = episode_draw(d, s->is_full ? FAILURE_STOP_ALL : FAILURE_BLACKOUT);
+    } while ((e->gone | e->early) != 0 || e->pace != 0);
+}
+
 void
 scenario_draw(struct scenario *s, uint64_t seed, enum failure only, bool changes)
 {
@@ -509,5 +526,9 @@ scenario_draw(struct scenario *s, uint64_t seed, enum failure only, bool changes
             e->changes |= pick(r, 4) == 0 ? 1u << pick(r, 3) : 0;
             e->lead = e->is_audited ? 0 : (usec_t)rng_below(r, LEAD_MAX);
         }
+    }
+    if (only == FAILURES && s->files == FILES_LOG && !scenario_is_outage(last->kind) &&
+        spares_left(&d) > scenario_count(d.members) / 2 && pick(r, 2) == 0) {
+        recovery_add(&d);
     }
 }

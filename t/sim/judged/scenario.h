@@ -17,7 +17,7 @@
 #define SCENARIO_SPARES_END   13u /* the addresses from here on are seeds that are gone */
 #define SCENARIO_MACHINES     18u /* without the gateway's */
 #define SCENARIO_GATEWAY      SCENARIO_MACHINES
-#define SCENARIO_EPISODES_MAX 6u
+#define SCENARIO_EPISODES_MAX 7u
 #define SCENARIO_MEMORY       (3u << 20) /* bytes of each node of a full cluster */
 #define SCENARIO_FLASH        (4u << 20)
 #define SCENARIO_ROOMY_MEMORY (8u << 20) /* ... and of the other clusters, which have no flash */
