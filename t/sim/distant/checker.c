@@ -136,11 +136,13 @@ static void
 region_watch(const struct region *r)
 {
     usec_t now = globe.world.now;
+    bool is_down = true;
 
     for (const struct machine *m = r->machine; m < r->machine + GLOBE_MACHINES; m++) {
         if (!m->host.running) {
             continue;
         }
+        is_down = false;
         if (machine_time_since(m, store_version_of_time(HOST_START + now)) > globe.skew + MARGIN) {
             sim_fail(&globe.world, "the versions of r%u run ahead of all clocks", r->index);
         }
@@ -150,6 +152,9 @@ region_watch(const struct region *r)
         for (const struct machine *o = r->machine; o < r->machine + GLOBE_MACHINES; o++) {
             book.split_at = o->host.running && !machine_sees(m, o) ? now : book.split_at;
         }
+    }
+    if (is_down && book.known_since[r->index] > now) { /* an outage does not make it a region */
+        book.known_since[r->index] = now + SECONDS(1);
     }
     if (!r->is_listed || strcmp(r->list_option, "regions=") == 0) {
         book.listed_since[r->index] = now + SECONDS(1);

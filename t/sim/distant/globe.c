@@ -108,7 +108,7 @@ machine_init(struct region *r, unsigned index, unsigned workers)
     h->worker_count = workers;
     h->options = r->options;
     h->pools = r->pools;
-    h->seeds = GLOBE_MACHINES;
+    h->seeds = r->nodes;
     h->weight = 1;
     h->offset_max = globe.skew / 8;
     h->offset_base = r->offset;
