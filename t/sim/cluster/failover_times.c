@@ -31,6 +31,7 @@ static const struct row rows[] = {
 struct trial {
     const struct row *row;
     uint64_t held[SITES_MAX]; /* view.held_number before the fault; a resync raises it */
+    int64_t failed[SITES_MAX]; /* requests to a node before the fault; it starts isolated */
     usec_t waited;
     bool trace;
     bool has_gateways; /* all clients use them */
@@ -72,10 +73,16 @@ check_fresh(struct run *r, uint32_t number, usec_t lost_from, usec_t lost_until)
     }
 }
 
-static void
-check_requests(struct run *r, struct host *h)
+static int64_t
+host_failed_count(struct host *h)
 {
-    if (host_metric(h, M_FORWARD_MISSES) + host_metric(h, M_FORWARD_ERRORS) > 0) {
+    return host_metric(h, M_FORWARD_MISSES) + host_metric(h, M_FORWARD_ERRORS);
+}
+
+static void
+check_requests(struct run *r, const struct trial *t, struct host *h)
+{
+    if (host_failed_count(h) > (h->gateway ? 0 : t->failed[h->index])) {
         sim_fail(&r->world, "requests have failed at %s %u", h->gateway ? "gateway" : "node",
                  h->index);
     }
@@ -93,7 +100,7 @@ check_host(struct run *r, const struct trial *t, struct host *h)
     if (t->row->wait_max == 0) {
         return;
     }
-    check_requests(r, h);
+    check_requests(r, t, h);
     if (!t->row->fails_over && !row_is_planned(t->row) && v->held_number != t->held[h->index]) {
         sim_fail(&r->world, "node %u has resynced", h->index);
     }
@@ -128,6 +135,7 @@ on_begin(struct run *r, void *arg)
     }
     for (unsigned i = 0; i < r->plan.nodes; i++) {
         t->held[i] = atomic_load(&r->host[i].node->view)->held_number;
+        t->failed[i] = host_failed_count(&r->host[i]);
     }
 }
 
@@ -141,7 +149,7 @@ on_end(struct run *r, void *arg)
         if (host_counts(r, t->row, i)) {
             check_host(r, t, &r->host[i]);
             if (t->has_gateways && t->row->wait_max > 0) {
-                check_requests(r, &r->gateway[i]);
+                check_requests(r, t, &r->gateway[i]);
             }
         }
     }
