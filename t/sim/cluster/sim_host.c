@@ -674,9 +674,11 @@ host_bad_links(struct host *h)
 
         for (struct link *k = p ? peers_next(p, NULL) : NULL; k; k = peers_next(p, k)) {
             unsigned at = view_find(v, link_node(k));
+            struct breaker next = k->breaker; /* a gateway's idle link waits for a request */
 
+            (void)(h->gateway && breaker_allow(&next, host_now(h)));
             if (at != VIEW_NO_NODE && v->node[at].state == MEMBER_ALIVE &&
-                (k->state != LINK_UP || k->breaker.state != BREAKER_CLOSED || k->route.relay)) {
+                (k->state != LINK_UP || next.state != BREAKER_CLOSED || k->route.relay)) {
                 sim_trace(h->world, "node %u: worker %u: link to %u: state %d, breaker %d",
                           h->index, i, site_of(&k->addr), (int)k->state, (int)k->breaker.state);
                 bad++;
