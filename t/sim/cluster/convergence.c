@@ -1,6 +1,7 @@
 /*
  * convergence.c - checks that nodes reply in time, agree on the ring and converge after faults.
  */
+#include "cluster/isolation.h"
 #include "cluster/view_quorum.h"
 #include "exemptions.h"
 #include "history_check.h"
@@ -19,6 +20,7 @@
 /* Longest reply time of a healthy host. A multiget can wait for peer_timeout several times. */
 #define ANSWER_MAX (4 * USEC_PER_SEC)
 #define WALK_PATIENCE (16 * USEC_PER_SEC) /* a delete_prefix may wait for two failovers */
+#define TURN_WAIT (60 * USEC_PER_SEC) /* NEW_WAIT of membership_restore.c */
 #define FLUSH_TRIPS 4 /* most rounds of a flush_all, each like a forwarded command */
 
 /* -- the ring ---------------------------------------------------------------------------------- */
@@ -177,10 +179,33 @@ rings_share_a_node(const struct view *a, const struct view *b)
     return false;
 }
 
-/* True if a stall of the host has left the nodes of this view without a majority. That splits the
- * cluster like any other pause. */
+/* Returns for how long the host stays stalled. Its last stall outlasts the fault. */
+static usec_t
+stall_left(const struct run *r, unsigned host)
+{
+    usec_t rest = r->stall_ends_at[host] - r->world.now, wait = host_quota_wait(&r->host[host]);
+
+    return rest > wait ? rest : wait;
+}
+
 static bool
-stall_splits(const struct view *v, const struct host *h)
+view_lacks_voters(const struct view *v)
+{
+    const struct vote_ring *ring = &v->quorum.ring;
+    unsigned alive = 0;
+
+    for (unsigned i = 0; i < ring->voter_count; i++) {
+        const struct view_node *n = view_find_node(v, ring->voter[i].id);
+
+        alive += n != NULL && n->state < MEMBER_DEAD;
+    }
+    return v->quorum.has_leases && 2 * alive <= ring->voter_count;
+}
+
+/* True if a stall of the host has left the nodes of this view without a majority of the ring or of
+ * the voters. That splits the cluster like any other pause. */
+static bool
+stall_splits(const struct run *r, const struct view *v, unsigned host)
 {
     unsigned all = 0, alive = 0;
 
@@ -188,7 +213,7 @@ stall_splits(const struct view *v, const struct host *h)
         all += n->in_ring;
         alive += n->in_ring && n->state < MEMBER_DEAD;
     }
-    return host_quota_wait(h) > 0 && v->minority && 2 * alive <= all;
+    return stall_left(r, host) > 0 && ((v->minority && 2 * alive <= all) || view_lacks_voters(v));
 }
 
 /* Records serving nodes that do not know each other: a node that starts while all others are down
@@ -213,16 +238,16 @@ look_for_two_clusters(struct run *r)
             if (!other || !view_is_serving(other) || host_is_there(v, j)) {
                 continue;
             }
-            if (exempts(EXEMPT_STALL_SPLITS, stall_splits(v, &r->host[j]))) {
-                times_add(&r->history.cut, r->world.now,
-                          r->world.now + host_quota_wait(&r->host[j]));
+            if (exempts(EXEMPT_STALL_SPLITS, stall_splits(r, v, j))) {
+                times_add(&r->history.cut, r->world.now, r->world.now + stall_left(r, j));
             }
             is_unknown = view_find(v, host_id(j)) == VIEW_NO_NODE;
             is_alone = is_unknown && !rings_share_a_node(v, other);
-            if (is_alone || !host_is_there(other, i) || stall_splits(v, &r->host[j])) {
+            if (is_alone || !host_is_there(other, i) || stall_splits(r, v, j)) {
                 partition_log_part(&r->history.sides, r->world.now, i, j);
             }
-            if (is_unknown && !run_is_known(other, v) &&
+            if (is_unknown && !run_is_known(other, v) && !isolation_lacks_seeds(v) &&
+                !isolation_lacks_seeds(other) &&
                 exempts(EXEMPT_TWO_CLUSTERS, r->world.now < r->history.exact_until)) {
                 r->history.exact_until = r->world.now;
             }
@@ -469,7 +494,7 @@ join_awaits_hosts(const struct run *r, const struct host *h, const struct view *
            (h->has_disk && v->node[v->self].info.phase == PHASE_JOINING && down >= v->replicas);
 }
 
-/* True if quorum keys or a join wait for a node that is down. The ring stays meanwhile. */
+/* True if quorum keys, a join or a search wait for a node that is down. The ring stays. */
 static bool
 run_awaits_host(const struct run *r)
 {
@@ -481,7 +506,7 @@ run_awaits_host(const struct run *r)
         is_down |= !v && r->host[i].runs > 0;
         awaits |= v && view_is_serving(v) && v->quorum.is_used &&
                   (view_quorum_orphaned_count(v) > 0 || v->quorum.lacks_lease);
-        awaits |= v && join_awaits_hosts(r, &r->host[i], v);
+        awaits |= v && (join_awaits_hosts(r, &r->host[i], v) || isolation_lacks_seeds(v));
     }
     return is_down && awaits;
 }
@@ -526,6 +551,9 @@ run_unsettled(struct run *r)
             !partition_log_are_cut(&r->history.sides)) {
             return "a node has no agreed ring";
         }
+        if (isolation_holds(v) && !partition_log_are_cut(&r->history.sides)) {
+            return "a node is isolated";
+        }
         if (host_bad_links(h) > 0) {
             return "a link to a live node is not in use";
         }
@@ -551,14 +579,31 @@ run_warm(struct run *r)
     }
 }
 
+/* True if a node waits for others that may have stopped after it. After stops on several sides of
+ * a split they wait for each other, and only one gives up in each TURN_WAIT. */
+static bool
+run_awaits_turn(const struct run *r, usec_t overdue)
+{
+    for (unsigned i = 0; overdue < (usec_t)r->host_count * TURN_WAIT && i < r->host_count; i++) {
+        if (r->host[i].control && membership_is_behind(r->host[i].control)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void
 run_settle(struct run *r, usec_t most, const char *when)
 {
-    usec_t began = r->world.now;
+    usec_t due = r->world.now + most, until_turn = 0;
     const char *wrong = "nothing happened";
 
     while ((wrong = run_unsettled(r)) != NULL) {
-        if (r->world.now - began > most) {
+        if (r->world.now > due && r->world.now > until_turn &&
+            exempts(EXEMPT_AWAITS_HOST, run_awaits_turn(r, r->world.now - due))) {
+            until_turn = r->world.now + TURN_WAIT + SETTLE_MIN;
+        }
+        if (r->world.now > due && r->world.now > until_turn) {
             sim_fail(&r->world, "%s, %.0f s %s", wrong, (double)most / 1e6, when);
         }
         run_warm(r);

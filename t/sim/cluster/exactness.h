@@ -7,8 +7,8 @@
  *
  * A key is exempt once a flush_all or an acknowledged write of it was lost with its last replica,
  * or its owners could be given up. So it is if a primary has lost its copy in a crash, and only a
- * stopped node has one. All keys are exempt once two unrelated clusters serve. A counter is exempt
- * once it was evicted.
+ * stopped node has one. All keys are exempt once two unrelated clusters serve that have each
+ * reached most seeds. A counter is exempt once it was evicted.
  */
 #pragma once
 #include "history.h"

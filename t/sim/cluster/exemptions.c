@@ -1,8 +1,12 @@
 #include "exemptions.h"
+#include "../engine/sim_clock.h"
+
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/mman.h>
 
-static uint64_t count[EXEMPTIONS];
+static uint64_t own_count[EXEMPTIONS];
+static uint64_t *count = own_count;
 
 bool
 exempts(enum exemption which, bool applies)
@@ -12,10 +16,20 @@ exempts(enum exemption which, bool applies)
 }
 
 void
+exemptions_share(void)
+{
+    count = mmap(NULL, sizeof own_count, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    sim_need(count != MAP_FAILED);
+}
+
+void
 exemptions_print(void)
 {
     static const char *const text[] = {
-#define EXEMPTION(id, text) text,
+#define EXEMPTION(id, limit, text)   [EXEMPT_##id] = text " (" limit ")",
+#define BROKEN_IN_NODES(id, promise) [EXEMPT_##id] = promise " (a broken promise)",
+#define BROKEN(...)
+#include "../broken_promises.def"
 #include "exemptions.def"
     };
 

@@ -47,6 +47,9 @@ run_apply_faults(struct run *r)
 {
     r->paths.squeeze = 0;
     for (unsigned a = 0; a < r->host_count; a++) {
+        if (host_quota_wait(&r->host[a]) > 0) {
+            r->stall_ends_at[a] = r->world.now + host_quota_wait(&r->host[a]);
+        }
         r->host[a].slowness = r->host[a].slow_period = 0;
         if (r->host[a].flash) {
             r->host[a].flash->device.faults = 0;

@@ -123,6 +123,7 @@ struct history {
     unsigned era;
     struct partition_log sides;
     usec_t met_at[HISTORY_HOSTS][HISTORY_HOSTS]; /* when a view of one first had the other */
+    usec_t yielded_at[HISTORY_HOSTS]; /* when its records last gave way to those of a cluster */
     struct gone *gone;
     struct inventory *inventory;
     size_t gones, inventories;

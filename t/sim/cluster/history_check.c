@@ -54,9 +54,39 @@ history_check_print(const struct history *h, unsigned key)
 
 /* -- flush_all --------------------------------------------------------------------------------- */
 
+static bool
+event_has_yielded(const struct history *h, const struct key_event *e)
+{
+    for (unsigned i = 0; e->is_isolated && i < h->sides.hosts; i++) {
+        if (((e->owners | 1u << e->host) >> i & 1) != 0 && h->yielded_at[i] >= e->at) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool
+write_has_yielded(const struct history *h, const struct operation *w)
+{
+    const struct key_log *l = &h->key[w->key].log;
+
+    for (const struct key_event *e = l->event; e < l->event + l->count; e++) {
+        bool may_be_w = e->number == 0 || e->number == (uint32_t)(w - h->op);
+
+        if (key_event_is_change(e) && may_be_w && e->at >= w->began && e->at <= w->ended &&
+            event_has_yielded(h, e)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool
 history_check_was_lone(const struct history *h, const struct operation *o)
 {
+    if (o->key < h->keys && write_has_yielded(h, o)) {
+        return true;
+    }
     for (unsigned i = 0; i < h->sides.hosts; i++) {
         if (i != o->host && !partition_log_kept_apart(&h->sides, o->host, i, 0, o->ended)) {
             return false;

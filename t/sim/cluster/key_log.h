@@ -32,6 +32,7 @@ struct key_event {
     uint32_t owners;  /* mask, in the view of the host */
     uint64_t before;  /* the version that the command found; without a record, the newest applied */
     uint64_t version; /* the newest applied after it; if no command: that of the record */
+    bool is_isolated; /* the host ran the command before it had found its cluster */
 };
 
 /* The events of one key, oldest first. A zeroed struct is empty. */

@@ -1,6 +1,7 @@
 /*
  * key_probes.c - writes the log of each key (key_log.h), and tracks the versions that nodes apply.
  */
+#include "cluster/isolation.h"
 #include "cluster/view.h"
 #include "node/command/execute.h"
 #include "node/core/route.h"
@@ -110,6 +111,7 @@ key_probe_execute(struct exec_ctx *x, const struct command *c, struct item *item
     }
     e.host = host_of(r->hosts, r->host_count, x->worker)->index;
     e.owners = owners_of(r, x->worker->view, c->key);
+    e.is_isolated = x->worker->view && isolation_holds(x->worker->view);
     e.before = applied = *key_probe_applied(r, e.host, key);
     store_show(r->host[e.host].upkeep_ctx, store_hash(c->key), STORE_VERIFIED | STORE_NO_VALUES,
                version_lower, &e.before);
@@ -299,16 +301,18 @@ __wrap_store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash,
 
 /* -- records ----------------------------------------------------------------------------------- */
 
-/* Notes if a cluster's older record has replaced a write from the node's lone life, or its absence
- * after a delete or an expiry (store/replica/lone_life.c). */
-static void
-lone_write_yield(struct run *r, const struct host *h, const struct store_record *record)
-{
-    unsigned key = key_number(record->key);
-    uint64_t applied = *key_probe_applied(r, h->index, key);
+__typeof__(store_end_lone_life) __real_store_end_lone_life, __wrap_store_end_lone_life;
 
-    if (record->version < applied && applied <= h->node->store->lone_until) {
-        r->applied_at[h->index * r->plan.keys + key] = HISTORY_NEVER;
+void
+__wrap_store_end_lone_life(struct store *s, bool was_member, usec_t now)
+{
+    struct run *r = run_current;
+
+    __real_store_end_lone_life(s, was_member, now);
+    for (unsigned i = 0; r && !was_member && i < r->host_count; i++) {
+        if (r->host[i].node && r->host[i].node->store == s) {
+            r->history.yielded_at[i] = r->world.now;
+        }
     }
 }
 
@@ -319,9 +323,6 @@ key_probe_merged(struct store_ctx *c, const struct store_record *record, enum st
 
     if (h && (end == STORE_MERGED || end == STORE_REFUSED)) {
         key_probe_apply(run_current, h->index, record->key, record->version);
-    }
-    if (h && end == STORE_MERGED) {
-        lone_write_yield(run_current, h, record);
     }
     if (end == STORE_REFUSED) {
         key_probe_evicted(c, record->key, record->version);

@@ -185,6 +185,17 @@ ops_are_apart(const struct history *h, const struct operation *earlier,
             hosts_are_apart(h, earlier->executor, later->executor, later->executor_started, time));
 }
 
+/* True if the earlier write may win a merge against the later one. */
+static bool
+op_may_outrank(const struct history *h, const struct operation *earlier,
+               const struct operation *later)
+{
+    return op_is_gone(h, earlier, later) ||
+           (ops_are_apart(h, earlier, later) &&
+            (later->began - earlier->ended <= h->skew + TELL_TIME ||
+             history_check_was_lone(h, later)));
+}
+
 /* Returns the nodes that had to do with operation o on that key. */
 static uint32_t
 op_hosts(const struct history *h, const struct operation *o, unsigned key)
@@ -228,7 +239,7 @@ read_is_stale(const struct history *h, const struct operation *r)
         const struct operation *o = &h->op[i];
 
         if (op_changed(o) && o->began > w->ended && o->ended < r->began &&
-            !exempts(EXEMPT_WRITES_APART, ops_are_apart(h, w, o)) &&
+            !exempts(EXEMPT_WRITES_APART, op_may_outrank(h, w, o)) &&
             !partition_check_may_lack(h, r, o)) {
             return i;
         }
@@ -291,19 +302,19 @@ op_version(const struct history *h, const struct operation *o)
     return version;
 }
 
-/* True if the tombstone of a write that missed outranks o. Versions do not order a lone node's
- * write: it yields to any record of the cluster (store/replica/lone_life.c). */
+/* True if another node has had such an event, and o is a lone node's write. Versions do not order
+ * that: it yields to any record of the cluster (store/replica/lone_life.c). */
 static bool
-op_is_cleared(const struct history *h, const struct operation *o, uint64_t version)
+op_yields_to(const struct history *h, const struct operation *o, enum key_event_kind kind)
 {
     const struct key_log *l = &h->key[o->key].log;
 
     for (const struct key_event *e = l->event; e < l->event + l->count; e++) {
-        if (e->kind == KEY_CLEARED && e->host != o->host && history_check_was_lone(h, o)) {
+        if (e->kind == kind && e->host != o->host && history_check_was_lone(h, o)) {
             return true;
         }
     }
-    return key_log_has(l, KEY_CLEARED, version + 1);
+    return false;
 }
 
 /* True if a write with a higher version than o is gone, and has taken the value of o along. It was
@@ -323,9 +334,11 @@ op_is_outdated(const struct history *h, const struct operation *o)
             return true;
         }
     }
-    return exempts(EXEMPT_LAST_CLEARED, op_is_cleared(h, o, version)) ||
+    return exempts(EXEMPT_LAST_CLEARED, key_log_has(l, KEY_CLEARED, version + 1) ||
+                                            op_yields_to(h, o, KEY_CLEARED)) ||
            exempts(EXEMPT_LAST_INVALIDATED, key_log_has(l, KEY_INVALIDATED, version + 1)) ||
-           exempts(EXEMPT_LAST_NEWER_EVICTED, key_log_was_evicted(l, version + 1, 0, o->began));
+           exempts(EXEMPT_LAST_NEWER_EVICTED, key_log_was_evicted(l, version + 1, 0, o->began) ||
+                                                  op_yields_to(h, o, KEY_EVICTED));
 }
 
 /* True if the node gave up its place after o, to resync and offer its records. */
@@ -470,8 +483,7 @@ static uint32_t
 write_is_on_both_sides(const struct history *h, const struct operation *w)
 {
     if (h->key[w->key].level != WRITE_LEVEL_QUORUM || h->copies < 2 || !op_changed(w) ||
-        h->sides.count == 0 ||
-        h->sides.phase[0].at == 0) { /* two clusters that have never met have a majority each */
+        h->sides.count == 0) {
         return 0;
     }
     for (uint32_t i = h->key_first[w->key]; i; i = h->key_next[i]) {

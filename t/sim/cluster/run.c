@@ -204,7 +204,7 @@ run_init_history(struct run *r)
     r->history.copies = p->replicas;
     r->history.lacks_offers = p->protocol != 0 && p->protocol < CAN_OFFERS;
     r->history.only_counts = p->counts;
-    r->history.exact_until = p->begins_cut ? 0 : HISTORY_NEVER;
+    r->history.exact_until = HISTORY_NEVER;
     r->history.sides.hosts = r->host_count;
     for (unsigned a = 0; a < r->host_count; a++) {
         for (unsigned b = 0; b < r->host_count; b++) {

@@ -92,6 +92,7 @@ struct run {
     usec_t cut_at;        /* when a partition last began, changed or ended */
     usec_t disputed_at;   /* since when nodes disagree on the ring; -1: they agree */
     usec_t sync_check_at; /* the earliest time of the next check of "in sync" */
+    usec_t stall_ends_at[SITES_MAX]; /* of the stall in which a change of the faults found it */
     int64_t link_misses;  /* failed gets at the last run_check_links() */
     unsigned probed_key;  /* of run_probe(); 0 once a node has evicted it */
     bool talking;         /* clients are running */

@@ -1,4 +1,5 @@
 #include "seed_search.h"
+#include "exemptions.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +14,7 @@ seed_search_seeds(const struct run_options *w)
     unsigned failed = 0;
     char why[RUN_WHY_MAX];
 
+    exemptions_share();
     for (uint64_t seed = w->seed; seed < w->seed + w->seeds; seed++) {
         struct run_options one = w->mixed ? run_options_mix(w, seed) : *w;
 
@@ -23,6 +25,7 @@ seed_search_seeds(const struct run_options *w)
             failed++;
         }
     }
+    exemptions_print();
     printf("nodes: %u of %" PRIu64 " seeds fail\n", failed, w->seeds);
     return failed;
 }
@@ -53,15 +56,15 @@ mutant_seed(enum mutant p, uint64_t first, unsigned most, char why[RUN_WHY_MAX])
 
 /* A seed known to detect each mutant; see t/sim/README.md. */
 static const unsigned known[MUTANTS] = {
-    [MUTANT_SWAP] = 1,       [MUTANT_DROP] = 1,      [MUTANT_TWICE] = 10,
-    [MUTANT_FORGET] = 1,     [MUTANT_UNDELETED] = 1, [MUTANT_UNFLUSHED] = 8,
-    [MUTANT_STALE] = 1,      [MUTANT_SILENT] = 1,    [MUTANT_UNTOLD] = 1,
-    [MUTANT_HASTY] = 29,     [MUTANT_NAMELESS] = 18, [MUTANT_UNBURIED] = 13,
-    [MUTANT_DEPOSED] = 58,   [MUTANT_EARLY] = 16,    [MUTANT_HALF] = 4,
-    [MUTANT_TRUSTING] = 5,   [MUTANT_CONTENT] = 5,   [MUTANT_DROPPED] = 1,
-    [MUTANT_LEASELESS] = 1,  [MUTANT_FORSAKEN] = 11, [MUTANT_FLOORLESS] = 15,
-    [MUTANT_OUTDATED] = 3,   [MUTANT_TARDY] = 1,     [MUTANT_UNWRITTEN] = 4,
-    [MUTANT_UNRULED] = 27,
+    [MUTANT_SWAP] = 1,       [MUTANT_DROP] = 1,       [MUTANT_TWICE] = 9,
+    [MUTANT_FORGET] = 1,     [MUTANT_UNDELETED] = 1,  [MUTANT_UNFLUSHED] = 8,
+    [MUTANT_STALE] = 1,      [MUTANT_SILENT] = 1,     [MUTANT_UNTOLD] = 1,
+    [MUTANT_HASTY] = 29,     [MUTANT_NAMELESS] = 7,   [MUTANT_UNBURIED] = 7,
+    [MUTANT_DEPOSED] = 51,   [MUTANT_EARLY] = 4,      [MUTANT_HALF] = 3,
+    [MUTANT_TRUSTING] = 5,   [MUTANT_CONTENT] = 5,    [MUTANT_DROPPED] = 1,
+    [MUTANT_LEASELESS] = 1,  [MUTANT_FORSAKEN] = 11,  [MUTANT_FLOORLESS] = 15,
+    [MUTANT_OUTDATED] = 3,   [MUTANT_TARDY] = 1,      [MUTANT_UNWRITTEN] = 2,
+    [MUTANT_UNRULED] = 7,
 };
 
 unsigned
@@ -131,12 +134,15 @@ static const char page_text[] = PAGE_HEADING
     "- Operations on `quorum` keys are linearizable, also through ring changes; an unacknowledged"
     " write may be read and then undone. Other keys are linearizable in runs with a stable ring.\n"
     "- If a node says \"in sync\", each replica has every write that was acknowledged more than a "
-    "second ago, unless that key was evicted.\n"
+    "second ago, unless that key was evicted, or an isolated node has given the write up.\n"
     "- A graceful stop ends within twice `drain_timeout` plus 10 s.\n"
     "- A primary accepts no replication of its key from another node. A record older than its "
     "tombstone does not reappear.\n"
-    "\n"
-    "Exemptions apply to single keys. An acknowledged write may be lost only if a node evicted "
+    "\n";
+
+static const char page_exemptions[] =
+    "`cluster/exemptions.def` lists the exemptions, each with its limit in the manual. They apply"
+    " to single keys. An acknowledged write may be lost only if a node evicted "
     "that key, or if no node and no disk stores the write any more. The simulator reads all "
     "stores and disks to verify that. A node without a disk stores nothing once its drain has "
     "taken it off the ring. After a graceful stop the key may miss, but an older value "
@@ -148,7 +154,8 @@ static const char page_text[] = PAGE_HEADING
     "That counts in two cases only. Either a floor refused a write of the side that joins, over a "
     "minute before the sides first met or a removed node returned. Or a filter matched, and "
     "another version of that very key "
-    "had been removed. A write that misses on a full node deletes the key, as the manual says."
+    "had been removed. A write that misses deletes the key, as the manual says; the last read may"
+    " then miss. The writes of an isolated node give way to those of the cluster that it joins."
     " A write that its primary lost in a crash, and that no serving owner had, may stay lost if a "
     "floor refuses the copy of another node.\n"
     "\n";
@@ -170,7 +177,7 @@ static const char page_modes[] =
     "increment once. Exempt are keys that lost an acknowledged write or a `flush_all` "
     "which no other serving replica had, keys that a primary lost while only a stopped "
     "node had them, keys that could be given up, and runs with two "
-    "unrelated clusters. "
+    "unrelated clusters that have each reached most seeds. "
     "`t/model/leases` runs the voters alone, with "
     "arbitrary requests from each node and twelve mutants.\n"
     "\n"
@@ -249,8 +256,8 @@ page_write(const char *path, const char *rows)
     FILE *f = fopen(path, "w");
     bool ok = f && fwrite(before ? before : "", 1, len, f) == len;
 
-    ok = ok && fprintf(f, "%s%s%s%s%s", len > 0 && before[len - 2] != '\n' ? "\n" : "", page_text,
-                       page_modes, page_flash, rows) > 0;
+    ok = ok && fprintf(f, "%s%s%s%s%s%s", len > 0 && before[len - 2] != '\n' ? "\n" : "",
+                       page_text, page_exemptions, page_modes, page_flash, rows) > 0;
     ok = f && fclose(f) == 0 && ok;
     free(before);
     if (!ok) {

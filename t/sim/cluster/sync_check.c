@@ -99,9 +99,6 @@ primary_has_had(const struct run *r, const struct host *primary, const struct op
     uint64_t applied = *key_probe_applied(r, primary->index, w->key);
     usec_t got_at = r->applied_at[primary->index * r->plan.keys + w->key];
 
-    if (got_at == HISTORY_NEVER) {
-        return false; /* it was alone then, and the cluster's value has replaced its own */
-    }
     return (applied == w->version && got_at < r->world.now - WRITE_AGE) ||
            (applied > w->version &&
             (((w->held_by >> primary->index & 1) != 0 &&
@@ -162,8 +159,8 @@ write_check(struct run *r, const struct host *says, const struct operation *w)
     struct slice name = key_name(w->key, text);
     struct host *primary = host_at(r, says, v, view_primary(v, name, store_hash(name)));
 
-    if (primary && w->ttl > 0 && copy_of(primary, store_hash(name)).version < w->version &&
-        exempts(EXEMPT_SYNC_LONE_EXPIRED, history_check_was_lone(&r->history, w))) {
+    if (primary && copy_of(primary, store_hash(name)).version < w->version &&
+        exempts(EXEMPT_SYNC_LONE, history_check_was_lone(&r->history, w))) {
         return;
     }
     if (primary && primary_has_had(r, primary, w) &&
