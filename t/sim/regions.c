@@ -24,7 +24,7 @@
 
 /* These have exposed the mutants. The search goes on from there if one no longer does. */
 static const unsigned mutant_seeds[MUTANTS] = {
-    [MUTANT_COPYLESS] = 7, [MUTANT_PAIRED] = 6,    [MUTANT_UNCHECKED] = 9,
+    [MUTANT_COPYLESS] = 7, [MUTANT_PAIRED] = 9,    [MUTANT_UNCHECKED] = 9,
     [MUTANT_EVICTED] = 80, [MUTANT_UNTOUCHED] = 8,
 };
 

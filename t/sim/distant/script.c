@@ -94,6 +94,23 @@ spare_start(struct region *r)
     return false;
 }
 
+/* Keeps the seeds current after a replacement, as the manual asks. */
+static void
+seeds_renew(struct region *r)
+{
+    uint32_t running = 0;
+
+    EACH_MACHINE (m, r) {
+        running |= m->host.running ? 1U << m->host.index : 0;
+    }
+    EACH_MACHINE (m, r) {
+        host_set_seeds(&m->host, running);
+    }
+    if (r->has_gateway) {
+        host_set_seeds(&r->gateway, running);
+    }
+}
+
 static void
 fault_begin(struct region *r, enum fault fault)
 {
@@ -170,6 +187,7 @@ fault_end(struct region *r)
         machines_return(r, t->down);
     } else if (fault == FAULT_DRAIN) {
         sim_need(spare_start(r));
+        seeds_renew(r);
     } else if (fault == FAULT_JOIN) {
         r->nodes++;
     } else if (fault == FAULT_SPLIT) {
