@@ -278,7 +278,7 @@ __wrap_store_decline(struct store_ctx *c, const struct store_record *record)
 
 __typeof__(store_do_without) __real_store_do_without, __wrap_store_do_without;
 
-/* The linker wraps only calls from other files, so this does not see those of store_decline(). */
+/* A node with flash declines cold copies once it has been full. */
 bool
 __wrap_store_do_without(struct store_ctx *c, const struct store_record *record)
 {
