@@ -232,14 +232,18 @@ sync_await(usec_t past)
     }
 }
 
-/* New nodes wait for a member that has died while they were joining. */
+/* New and empty nodes wait for a member that has died while they were joining; see AWAITS_HOST in
+ * t/sim/broken_promises.def and seed 103000110. */
 static bool
 region_serves(struct region *r)
 {
     bool serves = false;
 
     EACH_MACHINE (m, r) {
-        serves |= m->host.running && m->host.has_served;
+        if (m->host.running && !m->host.has_served) {
+            return false;
+        }
+        serves |= m->host.running;
     }
     return serves;
 }
