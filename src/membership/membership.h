@@ -219,8 +219,8 @@ void membership_seeds_add(struct membership *c, const struct addr *addr, size_t 
 /* Replaces the address and host that this node announces.  Call only while it is alone. */
 void membership_set_address(struct membership *c, const struct member_info *self, usec_t now,
                             struct membership_out *out);
-/* Counts the names and files of that setting whose last lookup has failed, or whose first has not
- * ended. Returns true if that is news; the next call with an output acts on it. */
+/* Counts the names and files of that setting that have failed their last lookup, or have not ended
+ * their first. Returns true if that is news; the next call with an output acts on it. */
 bool membership_seeds_unresolved(struct membership *c, unsigned count);
 /* Reports which node has answered a push/pull of this one; 0: none. It may be this process itself.
  * The next call with an output acts on it. */

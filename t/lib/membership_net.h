@@ -6,6 +6,7 @@
 #pragma once
 #include "base/hash.h"
 #include "base/rng.h"
+#include "membership/last_run.h"
 #include "membership/membership.h"
 #include "old_release.h"
 #include "proto/gossip_codec.h"
@@ -69,6 +70,10 @@ struct one {
     unsigned       slow;        /* enum slow_judge_verdict of its peers */
     unsigned       device;      /* enum cluster_device */
     unsigned            views;
+    struct buf          saved_ring; /* the last membership_out.ring, */
+    unsigned            ring_saves; /* ... and their number */
+    bool                exits;
+    unsigned            calls[NODES];
     unsigned            spins; /* turns since it last wanted to sleep */
     unsigned            noted[MEMBERSHIP_MALFORMED_PACKET + 1];
     unsigned            changed[SWIM_REFUSED + 1];
@@ -204,6 +209,12 @@ obey(int i, const struct membership_out *out)
         n->votes_saved = out->votes_number;
         n->works_at = world.now + MSEC / 10;
     }
+    if (out->ring.len > 0) {
+        n->saved_ring.len = 0;
+        cr_assert(buf_add(&n->saved_ring, out->ring.ptr, out->ring.len));
+        n->ring_saves++;
+    }
+    n->exits = out->exits;
     if (out->view) {
         cr_assert(n->view == NULL || out->view->number > n->view->number);
         view_free(n->view);
@@ -228,6 +239,7 @@ obey(int i, const struct membership_out *out)
             int peer = node_at(&to[k]);
 
             if (peer >= 0) {
+                n->calls[peer]++;
                 fly(STATE_ASKED, i, peer, said_by(i, true, peer, &b));
             }
         }
@@ -388,7 +400,10 @@ start(int i)
         old_release_act(n->control, 1, world.now);
     }
     if (n->has_disk) {
-        membership_has_data(n->control, world.now, slice_of(n->facts.ptr, n->facts.len), world.now);
+        struct last_run_files files = { .disk = { .until = world.now,
+                                                  .ring = slice_of(n->facts.ptr, n->facts.len) } };
+
+        (void)membership_resume(n->control, &files, world.now);
     }
     if (n->has_memfile) {
         membership_has_memfile(n->control, world.now, slice_of(n->facts.ptr, n->facts.len),
@@ -478,6 +493,7 @@ teardown(void)
         stop(i);
         buf_free(&world.node[i].facts);
         buf_free(&world.node[i].votes);
+        buf_free(&world.node[i].saved_ring);
     }
 }
 

@@ -15,6 +15,7 @@
 enum mutant mutant_current;
 static const struct sim_clock *world; /* NULL until the first failure */
 static usec_t failed_at;
+static uint64_t gone_version; /* of the last removal that a node has logged */
 
 const struct mutant_row mutant_rows[MUTANTS] = {
     [MUTANT_NONE] = { "none", FAILURES, 0 },
@@ -108,21 +109,29 @@ __wrap_isolation_lacks_seeds(const struct view *v)
     return mutant_current != MUTANT_STRAY && __real_isolation_lacks_seeds(v);
 }
 
-__typeof__(wal_buffer_put_touch) __real_wal_buffer_put_touch, __wrap_wal_buffer_put_touch;
+__typeof__(wal_buffer_put_gone) __real_wal_buffer_put_gone, __wrap_wal_buffer_put_gone;
 
 void
-__wrap_wal_buffer_put_touch(struct wal_buffer *b, unsigned lane, struct store_ctx *c,
-                            const struct store_record *r)
+__wrap_wal_buffer_put_gone(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
+                           struct slice key, uint64_t version)
 {
-    struct store_hit hit;
+    gone_version = version;
+    __real_wal_buffer_put_gone(j, queue, ctx, key, version);
+}
 
-    if (mutant_current == MUTANT_BURYING &&
-        __real_store_get(c, r->key, store_hash(r->key), STORE_PEEK | STORE_NO_VALUE, &hit) !=
-            STORE_HIT) {
-        wal_buffer_put_gone(b, lane, c, r->key, r->version);
+__typeof__(wal_buffer_put_touch) __real_wal_buffer_put_touch, __wrap_wal_buffer_put_touch;
+
+/* A replica that lacks the value has just logged the removal of all older versions. */
+void
+__wrap_wal_buffer_put_touch(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
+                            const struct store_record *record)
+{
+    if (mutant_current == MUTANT_BURYING && gone_version == record->version - 1) {
+        __real_wal_buffer_put_gone(j, queue, ctx, record->key, record->version);
     } else {
-        __real_wal_buffer_put_touch(b, lane, c, r);
+        __real_wal_buffer_put_touch(j, queue, ctx, record);
     }
+    gone_version = 0;
 }
 
 void

@@ -1,4 +1,5 @@
 /* Tests the rounds of flush_all with three nodes in memory. Clients ask node 0. */
+#include "cluster/view.h"
 #include "mesh.h"
 #include "store/store.h"
 #include "store/store_replication.h"
@@ -250,4 +251,70 @@ Test(flush_all, counter_of_a_fast_clock_is_flushed_although_it_changes_between_r
     m.deaf[0][2] = false;
     mesh_pump(&m);
     cr_expect(got(0, "OK\r\n") && !has(1));
+}
+
+/* -- an isolated node -------------------------------------------------------------------------- */
+
+static const struct {
+    const char *text, *refusal;
+} removals[] = {
+    { "flush_all\r\n", "SERVER_ERROR too few nodes can be reached; nothing was flushed\r\n" },
+    { "delete_prefix key\r\n", "SERVER_ERROR not every node has answered, repeat the command\r\n" },
+};
+
+/* Lets node 0 announce that, and know the others in that state. */
+static void
+search_set(enum member_search search, enum member_state others)
+{
+    struct view *v = m.node[0].node->view;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        v->node[i].state = i == v->self ? MEMBER_ALIVE : others;
+    }
+    v->node[v->self].info.search = (uint8_t)search;
+}
+
+Test(flush_all, isolated_node_refuses_a_removal_at_once_and_never_runs_it)
+{
+    static const struct {
+        enum member_search search;
+        enum member_state others;
+        const char *why;
+    } rows[] = {
+        { SEARCH_MINORITY, MEMBER_LEFT, "no seed has answered" },
+        { SEARCH_MINORITY, MEMBER_ALIVE, "too few have" },
+        { SEARCH_MAJORITY, MEMBER_ALIVE, "its peers are isolated too" },
+    };
+
+    for (size_t k = 0; k < sizeof rows / sizeof *rows; k++) {
+        for (size_t i = 0; i < sizeof removals / sizeof *removals; i++) {
+            put(1);
+            search_set(rows[k].search, rows[k].others);
+            say(0, removals[i].text);
+            cr_expect(got(0, removals[i].refusal), "%s: %s", rows[k].why, removals[i].text);
+            search_set(SEARCH_DONE, MEMBER_ALIVE);
+            pass(SEC);
+            cr_expect(has(1), "%s: %s", rows[k].why, removals[i].text);
+        }
+    }
+}
+
+Test(flush_all, first_node_that_is_called_refuses_the_held_removal_and_those_behind_it)
+{
+    for (size_t i = 0; i < sizeof removals / sizeof *removals; i++) {
+        char text[128];
+
+        put(1);
+        search_set(SEARCH_MAJORITY, MEMBER_LEFT);
+        snprintf(text, sizeof text, "%s%s", removals[i].text, removals[i].text);
+        say(0, text);
+        pass(SEC);
+        cr_expect(got(0, ""), "it may be a new cluster");
+        search_set(SEARCH_DONE, MEMBER_ALIVE);
+        pass(SEC);
+        cr_expect(got(0, removals[i].refusal), "%s", removals[i].text);
+        cr_expect(has(1), "%s", removals[i].text);
+        drive_fini(&client[0]);
+        mesh_client(&m, 0, &client[0]);
+    }
 }
