@@ -84,6 +84,12 @@ store_version_at(const struct store *s, usec_t time)
     return version_at(s, time);
 }
 
+usec_t
+store_start_time(const struct store *s)
+{
+    return s->config.start;
+}
+
 /* Keeps versions above this one from now on. */
 static void
 lead_raise_locked(struct store *s, uint64_t version, usec_t now)

@@ -194,6 +194,8 @@ bool store_keep_deletions(struct store_ctx *c, bool keep, unsigned budget);
  */
 uint64_t store_version_at(const struct store *s, usec_t time);
 usec_t store_time_of(uint64_t version);
+/* Returns the steady time at which this run of the store began. */
+usec_t store_start_time(const struct store *s);
 /* The inverse of store_time_of(). */
 uint64_t store_version_of_time(usec_t time_of_day);
 /* Returns the greatest version that is not too far ahead (config.clock_ahead_max). */

@@ -1,8 +1,10 @@
 #include "node/replication/copies/copy_role.h"
 #include "node/replication/copies/key_heat.h"
+#include "node/replication/missed_writes.h"
 #include "settings/write_level.h"
 #include "store/store.h"
 #include "store/store_pools.h"
+#include "store/touch_rank.h"
 
 #define OMITTED_MIN 64u /* bytes; a shorter value is always sent: a retry may need its number */
 #define ITEM_HEAD   16u /* bytes, about */
@@ -96,6 +98,19 @@ copy_role_is_hot(const struct node *n, const struct store_record *r, uint64_t ha
 }
 
 bool
+copy_role_may_be_sole(const struct node *n, const struct view *v, const struct store_record *r)
+{
+    if (!r->is_new || !copy_role_is_unsettled(v)) {
+        return false;
+    }
+    /* Files do not tell which copies were spare, so those of an earlier run would all count. */
+    usec_t missed = missed_writes_began(n, v->degraded_at), start = store_start_time(n->store);
+    uint64_t since = store_version_at(n->store, missed > start ? missed : start);
+
+    return touch_latest(r->version, r->touches) >= store_time_of(since);
+}
+
+enum copy_review
 copy_role_review(const struct node *n, const struct view *v, struct store_ctx *ctx,
                  const struct store_record *r)
 {
@@ -103,20 +118,23 @@ copy_role_review(const struct node *n, const struct view *v, struct store_ctx *c
     bool is_spare = r->standing == STORE_SPARE;
 
     if (r->tombstone) {
-        return false;
+        return COPY_REVIEW_KEPT;
     }
     if (copy_role_leads(v, v->self, r->key, hash)) {
         if (is_spare) {
             store_set_standing(ctx, hash, UINT64_MAX, STORE_MOVED, 0);
         }
-        return false;
+        return COPY_REVIEW_KEPT;
     }
     /* Reads without a fetch are the primary's hints. */
     if (is_spare || (r->frequency > 0 && !r->fetched) || copy_role_is_hot(n, r, hash) ||
         write_level_of_key(n->settings, r->key) != WRITE_LEVEL_ONE ||
         primary_is_older(v, r->key, hash)) {
-        return false;
+        return COPY_REVIEW_KEPT;
+    }
+    if (copy_role_may_be_sole(n, v, r)) {
+        return COPY_REVIEW_POSTPONED;
     }
     store_set_standing(ctx, hash, UINT64_MAX, STORE_SPARE, 0);
-    return true;
+    return COPY_REVIEW_SPARE;
 }

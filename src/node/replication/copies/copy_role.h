@@ -8,7 +8,12 @@
  *
  * Any other copy is spare: it is evicted first, and declined if there is no room. The store does
  * neither while its pool is below its reserve.
- * Any thread. Tested in t/unit/node/replication/copies/full_cluster.c.
+ *
+ * Invariant: a new record stays new until its primary has had its last change. After a split it may
+ * be the only record of a write or touch, and the note of its eviction would remove the primary's
+ * older one too. So it does not become spare, and its offer (resync/handoff.h) says that it is new.
+ *
+ * Any thread. Tested in t/unit/node/replication/copies/copy_role.c and full_cluster.c.
  */
 #pragma once
 #include "cluster/view.h"
@@ -42,6 +47,23 @@ void copy_role_adapt_write(const struct node *n, const struct view *v, uint16_t 
 /* True if one of this node's records deserves a copy in a full cache at level one. */
 bool copy_role_is_hot(const struct node *n, const struct store_record *r, uint64_t hash);
 
-/* Adapts a stored record to a new ring. Returns true if it has become spare. */
-bool copy_role_review(const struct node *n, const struct view *v, struct store_ctx *ctx,
-                      const struct store_record *r);
+/* True until this node has compared its records with their primaries after missed writes. */
+static inline bool
+copy_role_is_unsettled(const struct view *v)
+{
+    return v->has_missed || v->lacks;
+}
+
+/* True if one of this node's records is new, and its primary may lack its last write or touch. */
+bool copy_role_may_be_sole(const struct node *n, const struct view *v,
+                           const struct store_record *r);
+
+enum copy_review {
+    COPY_REVIEW_KEPT,
+    COPY_REVIEW_SPARE,     /* it has become spare */
+    COPY_REVIEW_POSTPONED, /* review it again once copy_role_is_unsettled() is false */
+};
+
+/* Adapts a stored record to a new ring. */
+enum copy_review copy_role_review(const struct node *n, const struct view *v, struct store_ctx *ctx,
+                                  const struct store_record *r);

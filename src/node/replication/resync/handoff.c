@@ -2,6 +2,7 @@
 #include "cluster/view.h"
 #include "node/flash/flash_fetch.h"
 #include "node/peer/peers.h"
+#include "node/replication/copies/copy_role.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
@@ -144,10 +145,11 @@ frame_add(struct link *l, const struct store_record *record, bool with_value)
 {
     const struct worker *w = l->peers->worker;
     struct record r = record_convert_to_wire(w->node->store, record);
-    bool is_wanted = r.touches != 0 || worker_level_of(w, r.key) != WRITE_LEVEL_ONE;
+    bool is_wanted = r.touches != 0 || worker_level_of(w, r.key) != WRITE_LEVEL_ONE ||
+                     copy_role_may_be_sole(w->node, w->view, record);
 
-    /* The primary ranks other offers as old. At level one, the new keys of a node that has been
-     * away would displace the hot ones. */
+    /* The primary ranks other offers as old. At level one, the keys that were new before this
+     * node's absence would displace the hot ones. */
     r.is_new = is_wanted && record->is_new && peers_node_can(l, CAN_AGES);
     if (!with_value && r.value.len > 0) {
         r.value.ptr = NULL;

@@ -17,6 +17,7 @@ struct sweep {
     const struct view *view;
     struct store_ctx  *ctx;
     unsigned           spares; /* records that have become that */
+    unsigned           postponed; /* groups */
     bool               marks, reviews;
     bool               has_same_owners;
     uint64_t           recent_from; /* a version */
@@ -89,7 +90,11 @@ sweep_record(void *arg, const struct store_record *r)
         stray_mark(s, r);
     }
     if (s->reviews) {
-        s->spares += copy_role_review(s->node, s->view, s->ctx, r);
+        enum copy_review review = copy_role_review(s->node, s->view, s->ctx, r);
+
+        assert(review != COPY_REVIEW_POSTPONED || copy_role_is_unsettled(s->view));
+        s->spares += review == COPY_REVIEW_SPARE;
+        s->postponed |= review == COPY_REVIEW_POSTPONED ? store_group_of(store_hash(r->key)) : 0;
     }
 }
 
@@ -162,6 +167,16 @@ roles_change(struct ownership_cursor *walk, const struct view *v)
     return groups;
 }
 
+/* Returns the postponed groups once their review is due, and forgets them. */
+static unsigned
+postponed_take(struct ownership_cursor *walk, const struct view *v)
+{
+    unsigned due = copy_role_is_unsettled(v) ? 0 : walk->postponed;
+
+    walk->postponed &= ~due;
+    return due;
+}
+
 /* Starts the walk again with these groups too. Returns false, and does nothing, without any. */
 static bool
 walk_widen(struct ownership_cursor *walk, unsigned groups)
@@ -203,7 +218,7 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
     }
     /* A resync waits for the marks, so a change of roles does not start them again. */
     if (!s.marks || walk->cursor == 0) {
-        (void)walk_widen(walk, roles_change(walk, v));
+        (void)walk_widen(walk, roles_change(walk, v) | postponed_take(walk, v));
     }
     s.reviews = walk->groups != 0 && v->node[v->self].in_ring;
     if (!s.marks && !s.reviews) {
@@ -214,12 +229,14 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
     unsigned kinds = STORE_ANY | STORE_NO_VALUES | STORE_ONLY_GROUPS(walk->groups);
     bool has_ended = store_scan_kinds(ctx, &walk->cursor, budget, kinds, sweep_record, &s);
 
+    walk->postponed |= s.postponed;
     if (s.spares > 0) {
         store_note_spares(n->store);
     }
     if (has_ended) {
         walk->cursor = 0;
-        walk->groups = roles_change(walk, v) | (s.reviews ? 0 : STORE_GROUPS_ALL);
+        walk->groups =
+            roles_change(walk, v) | postponed_take(walk, v) | (s.reviews ? 0 : STORE_GROUPS_ALL);
         store_note_lone_marked(n->store);
         atomic_store_explicit(&n->swept, walk->held_number, memory_order_release);
     }

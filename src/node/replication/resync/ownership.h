@@ -26,6 +26,7 @@ struct ownership_cursor {
     uint64_t cursor;
     uint64_t roles_ring;  /* ring_number of the walk that adapts copies to it (copy_role.h) */
     unsigned groups;      /* that the walk has to look at (store_group_of()); 0: none is due */
+    unsigned postponed;   /* groups to look at again; see COPY_REVIEW_POSTPONED */
     bool     has_served;  /* in the last view */
     uint8_t  role[CLUSTER_PARTITIONS]; /* enum copy_role in that ring */
 };
