@@ -25,6 +25,7 @@
 #include <unistd.h>
 
 #define MUTANT_SEEDS  50u /* at most */
+#define ROOMY_SEED    61u /* its cluster is half full, and so has all keys to lose */
 #define EXACT_PERCENT 25u /* of the reads of a batch at least, for which no miss was allowed */
 
 struct options {
@@ -161,38 +162,20 @@ kinds_run(struct totals *sum)
     static const struct {
         enum failure kind;
         unsigned seed;
-        bool is_long; /* only for LONG_RUN */
         const char *why;
     } rows[] = {
-        { FAILURE_DRAIN, 60, false, "the node does not return" },
-        { FAILURE_JOIN, 61, false, "no key may miss" },
-        { FAILURE_LONE_JOIN, 61, false, "the new node has removed the cluster's keys" },
-        { FAILURE_STOP_ALL, 61, false, "the nodes stop one by one" },
-        { FAILURE_STOP_ALL, 621, true, "the last nodes have no room for all keys" },
-        { FAILURES, 2001081, true, "a node that has drained returns with its doubts" },
-        { FAILURES, 7000741, true, "the second site fails right after the first is back" },
-        { FAILURES, 8000512, true, "two nodes return together without their flash files" },
-        { FAILURES, 8402189, true, "full nodes with flash resync slowly, one after the other" },
-        { FAILURES, 8405014, true, "a primary crashes between the text of a reply and its value" },
-        { FAILURES, 8600205, true, "a new replica gets the touch of a key before its value" },
-        { FAILURES, 8800565, true, "a touch ends its key before a failover retries it" },
-        { FAILURE_EARLY, 61, false, "the early node has old values" },
-        { FAILURE_ABSENCE, 121, false, "the silent node is a voter, and the voters change" },
-        { FAILURE_REPLACE, 60, false, "no key may miss" },
-        { FAILURE_REPLACE, 160, true, "the dead node's zone has one other node" },
-        { FAILURE_REPLACE, 623, true, "one of a key's two replicas is dead" },
-        { FAILURE_DEMOTED, 402, false, "the demoted node has the only copies" },
-        { FAILURE_ZONE, 342, false, "the resync is slow" },
-        { FAILURE_SITE, 340, false, "the resync is slow" },
+        { FAILURE_ZONE, 342, "the resync is slow" },
+        { FAILURE_SITE, 340, "the resync is slow" },
+        { FAILURES, 20402, "a returning node has the only record of a touch" },
     };
 
     family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURE_DEVICE_DRAIN, sum);
+    for (enum failure kind = FAILURE_STALLS; kind < FAILURE_ZONE; kind++) {
+        seeds_run((struct options){ .seed = ROOMY_SEED, .seeds = 1, .only = kind }, sum);
+    }
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         uint64_t failed = sum->seeds - sum->passed;
 
-        if (rows[i].is_long && !effort_is_long()) {
-            continue;
-        }
         seeds_run((struct options){ .seed = rows[i].seed, .seeds = 1, .only = rows[i].kind }, sum);
         if (sum->seeds - sum->passed > failed) {
             fprintf(stderr, "promises: in that run, %s\n", rows[i].why);

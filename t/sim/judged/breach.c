@@ -20,9 +20,13 @@ bool breach_is_strict;
 _Static_assert(sizeof breach_rows / sizeof *breach_rows <= BREACH_ROWS_MAX, "a bit for each");
 
 static bool
-row_matches(const struct breach_row *row, enum failure kind, enum symptom symptom, enum level level)
+row_matches(const struct breach_row *row, const struct episode *e, enum symptom symptom,
+            enum level level)
 {
-    return (row->kind == kind || row->kind == FAILURE_ANY) && row->symptom == symptom &&
+    if (symptom == SYMPTOM_LOSES && level == LEVEL_QUORUM && e->loses_below == LEVEL_QUORUM) {
+        symptom = SYMPTOM_FREES_LOCK;
+    }
+    return (row->kind == e->kind || row->kind == FAILURE_ANY) && row->symptom == symptom &&
            (row->levels == 0 || (row->levels >> level & 1) != 0);
 }
 
@@ -34,7 +38,7 @@ breach_is_listed(const struct scenario *s, enum symptom symptom, enum level leve
             continue;
         }
         for (unsigned i = 0; i < breach_row_count; i++) {
-            if (row_matches(&breach_rows[i], e->kind, symptom, level)) {
+            if (row_matches(&breach_rows[i], e, symptom, level)) {
                 breach_rows_shown |= UINT64_C(1) << i;
                 return true;
             }

@@ -26,8 +26,8 @@ const struct mutant_row mutant_rows[MUTANTS] = {
     [MUTANT_DEAF] = { "deaf", FAILURE_CRASH, 0 },
     [MUTANT_LAGGING] = { "lagging", FAILURE_CRASH, 0 },
     [MUTANT_FOUNDING] = { "founding", FAILURE_WIPED, 0 },
-    [MUTANT_STRAY] = { "stray", FAILURE_LONE_JOIN, 0 },
-    [MUTANT_BURYING] = { "burying", FAILURES, 0 },
+    [MUTANT_STRAY] = { "stray", FAILURE_LONE_JOIN, 20 },
+    [MUTANT_BURYING] = { "burying", FAILURES, 40185 },
 };
 
 __typeof__(store_set_keeper) __real_store_set_keeper, __wrap_store_set_keeper;

@@ -527,7 +527,7 @@ scenario_draw(struct scenario *s, uint64_t seed, enum failure only, bool changes
             e->lead = e->is_audited ? 0 : (usec_t)rng_below(r, LEAD_MAX);
         }
     }
-    if (only == FAILURES && s->files == FILES_LOG && !scenario_is_outage(last->kind) &&
+    if (s->files == FILES_LOG && !scenario_is_outage(last->kind) &&
         spares_left(&d) > scenario_count(d.members) / 2 && pick(r, 2) == 0) {
         recovery_add(&d);
     }

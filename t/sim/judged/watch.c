@@ -39,6 +39,9 @@ watch_on_timer(void *arg)
         const struct view *v = h->running ? atomic_load(&h->node->view) : NULL;
         char text[TEXT] = " down";
 
+        if (h->runs == 0) {
+            continue;
+        }
         if (v != NULL) {
             bool leads = view_primary(v, watched, store_hash(watched)) == v->self;
 
