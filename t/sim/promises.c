@@ -8,8 +8,8 @@
  *                 [--mutant NAME] [--trace] [--watch KEY]
  *
  * Without arguments it runs each kind of episode once, and with LONG_RUN (effort.h) 77 more seeds,
- * the rows of broken_promises.def and the mutants. Each of several seeds runs in a process of its own, so that all failing ones are
- * listed.
+ * the rows of broken_promises.def and the mutants. Each of several seeds runs in a process of its
+ * own, so that all failing ones are listed.
  */
 #include "effort.h"
 #include "judged/copies.h"
@@ -194,7 +194,8 @@ mutant_is_found(enum mutant m, struct totals *sum)
         mutant_current = m;
         sim_need(freopen("/dev/null", "w", stdout) && freopen("/dev/null", "w", stderr));
         for (uint64_t n = 0; n < MUTANT_SEEDS && sum->passed == sum->seeds; n += 5) {
-            seeds_run((struct options){ .seed = row->seed + n, .seeds = 5, .only = row->only }, sum);
+            seeds_run((struct options){ .seed = row->seed + n, .seeds = 5, .only = row->only },
+                      sum);
         }
         _exit(0);
     }

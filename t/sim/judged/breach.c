@@ -31,7 +31,8 @@ row_matches(const struct breach_row *row, const struct episode *e, enum symptom 
 }
 
 bool
-breach_is_listed(const struct scenario *s, enum symptom symptom, enum level level, usec_t from, usec_t until)
+breach_is_listed(const struct scenario *s, enum symptom symptom, enum level level, usec_t from,
+                 usec_t until)
 {
     for (const struct episode *e = s->episode; e < s->episode + s->count; e++) {
         if (breach_is_strict || e->began > until || e->healed < from) {
@@ -50,6 +51,6 @@ breach_is_listed(const struct scenario *s, enum symptom symptom, enum level leve
 void
 breach_row_print(const struct breach_row *row, uint64_t seeds)
 {
-    printf("promises: broken in %4" PRIu64 " seeds by %s: %s\n", seeds, row->kind != FAILURE_ANY ? scenario_word(row->kind) : "any",
-           row->promise);
+    printf("promises: broken in %4" PRIu64 " seeds by %s: %s\n", seeds,
+           row->kind != FAILURE_ANY ? scenario_word(row->kind) : "any", row->promise);
 }

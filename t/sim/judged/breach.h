@@ -10,9 +10,9 @@
 #define BREACH_ROWS_MAX 64U
 
 enum symptom {
-    SYMPTOM_FAILS,  /* a command gets an error, a late reply or none */
-    SYMPTOM_MISSES, /* a key misses during the episode */
-    SYMPTOM_LOSES,  /* a key from before its end misses, during it or afterwards */
+    SYMPTOM_FAILS,      /* a command gets an error, a late reply or none */
+    SYMPTOM_MISSES,     /* a key misses during the episode */
+    SYMPTOM_LOSES,      /* a key from before its end misses, during it or afterwards */
     SYMPTOM_FREES_LOCK, /* ... and it is at quorum, and a node that has stopped later is lost */
     SYMPTOM_JOINS_LATE,
     SYMPTOM_NEVER_IN_SYNC,

@@ -72,7 +72,8 @@ must_show(const struct judge *j, const struct call *earlier, const struct call *
     if (level == LEVEL_QUORUM) {
         return true;
     }
-    if ((split != NULL && split_separates(j, split, earlier, c)) || is_on_lost_disk(j, earlier, c)) {
+    if ((split != NULL && split_separates(j, split, earlier, c)) ||
+        is_on_lost_disk(j, earlier, c)) {
         return false;
     }
     if (early != NULL && earlier->ended > (level == LEVEL_ONE ? early->began : early->alone)) {

@@ -62,7 +62,7 @@ struct call {
     unsigned ttl;      /* that it sets, in seconds; 0: none */
     bool is_audit;
     bool is_ready; /* a status has said so, as /health/ready would */
-    usec_t lag; /* by which the gateway's copy may be older; began is earlier by as much */
+    usec_t lag;    /* by which the gateway's copy may be older; began is earlier by as much */
     usec_t began, ended;
     uint64_t written; /* ledger.written when it began */
     /* What the reply shows. */

@@ -161,7 +161,9 @@ scenario_first_seeds(const struct scenario *s)
 {
     unsigned all = (1u << s->nodes) - 1;
 
-    return s->seeds == SEEDS_ALL ? all : s->seeds == SEEDS_STALE ? all | seeds_gone(s->nodes / 2) : 1;
+    return s->seeds == SEEDS_ALL     ? all
+           : s->seeds == SEEDS_STALE ? all | seeds_gone(s->nodes / 2)
+                                     : 1;
 }
 
 /* -- the machines of an episode ---------------------------------------------------------------- */
@@ -251,7 +253,8 @@ outage_draw(struct draft *d, struct episode *e)
     bool stops = e->kind < FAILURE_REBOOTS;
 
     order_draw(d, e, machines,
-               e->kind == FAILURE_MOST_DIE ? (count + 1 + (count > 2)) / 2 : scenario_count(machines));
+               e->kind == FAILURE_MOST_DIE ? (count + 1 + (count > 2)) / 2
+                                           : scenario_count(machines));
     if (stops && pick(r, 4) > 0) {
         e->pace = 1 + (usec_t)pick(r, pick(r, 3) > 0 ? 1500 : 9000) * USEC_PER_MSEC;
     }

@@ -13,14 +13,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define SCENARIO_FAMILY       20u /* seeds in a row that share a cluster, and its filling */
-#define SCENARIO_SPARES_END   13u /* the addresses from here on are seeds that are gone */
-#define SCENARIO_MACHINES     18u /* without the gateway's */
-#define SCENARIO_GATEWAY      SCENARIO_MACHINES
-#define SCENARIO_EPISODES_MAX 7u
-#define SCENARIO_MEMORY       (3u << 20) /* bytes of each node of a full cluster */
-#define SCENARIO_FLASH        (4u << 20)
-#define SCENARIO_ROOMY_MEMORY (8u << 20) /* ... and of the other clusters, which have no flash */
+#define SCENARIO_FAMILY            20u /* seeds in a row that share a cluster, and its filling */
+#define SCENARIO_SPARES_END        13u /* the addresses from here on are seeds that are gone */
+#define SCENARIO_MACHINES          18u /* without the gateway's */
+#define SCENARIO_GATEWAY           SCENARIO_MACHINES
+#define SCENARIO_EPISODES_MAX      7u
+#define SCENARIO_MEMORY            (3u << 20) /* bytes of each node of a full cluster */
+#define SCENARIO_FLASH             (4u << 20)
+#define SCENARIO_ROOMY_MEMORY      (8u << 20) /* ... and of the other clusters, which have no flash */
 #define SCENARIO_REMOVE_DEAD_AFTER (60 * USEC_PER_SEC) /* in clusters without quorum keys */
 
 enum failure {
@@ -105,22 +105,22 @@ struct episode {
     unsigned at_once;                               /* a turnover changes so many machines */
     bool starts_first;                              /* ... and starts the new ones first */
     usec_t span;
-    bool is_audited;  /* no values are written, and all sessions are looked up before and during */
-    bool flushes;     /* a client sends flush_all meanwhile */
-    bool forgets;     /* the operator sends forget for the victims that are gone */
-    bool is_unseeded; /* the new node has no seeds, until the operator sends join */
-    usec_t pace;      /* from the exit of one node to the stop of the next; 0: all stop together */
+    bool is_audited;   /* no values are written, and all sessions are looked up before and during */
+    bool flushes;      /* a client sends flush_all meanwhile */
+    bool forgets;      /* the operator sends forget for the victims that are gone */
+    bool is_unseeded;  /* the new node has no seeds, until the operator sends join */
+    usec_t pace;       /* from the exit of one node to the stop of the next; 0: all stop together */
     usec_t start_pace; /* between their starts */
-    unsigned changes; /* before the failure, */
-    usec_t lead;      /* ... by this time; 0: the failure waits until all are in sync again */
+    unsigned changes;  /* before the failure, */
+    usec_t lead;       /* ... by this time; 0: the failure waits until all are in sync again */
     /* Set by the run. */
     unsigned replicas; /* the fewest that keys may have during the failure */
     usec_t began, ended;
-    usec_t second; /* of an outage: when the second node went down */
-    usec_t alone;  /* ... and when the first one started again */
+    usec_t second;          /* of an outage: when the second node went down */
+    usec_t alone;           /* ... and when the first one started again */
     enum level loses_below; /* keys of lower levels may have lost their last copy, */
     usec_t lost_at;         /* ... if they were written by then */
-    usec_t healed; /* when all nodes said "in sync" again */
+    usec_t healed;          /* when all nodes said "in sync" again */
 };
 
 struct scenario {

@@ -65,10 +65,9 @@ scenario_print(const struct scenario *s)
 
     fprintf(stderr, "%u nodes%s, %u replicas, %u workers, %s, %s%s%s%s%s%s", s->nodes,
             layout[s->layout], s->replicas, s->workers, s->is_full ? "full" : "half full",
-            files[s->files],
-            s->rations_flash ? ", flash_write_rate" : "", s->has_long_values ? ", long values" : "",
-            s->gets_levels_late ? ", late levels" : "", s->has_short_timers ? ", short timers" : "",
-            s->has_safe_pages ? ", pages at all" : "");
+            files[s->files], s->rations_flash ? ", flash_write_rate" : "",
+            s->has_long_values ? ", long values" : "", s->gets_levels_late ? ", late levels" : "",
+            s->has_short_timers ? ", short timers" : "", s->has_safe_pages ? ", pages at all" : "");
     fprintf(stderr, "%s%s%s", s->syncs_always ? ", fsync=always" : "", seeds[s->seeds],
             levels[s->top_level]);
     if (s->resync_kb != 0) {
