@@ -8,7 +8,7 @@
  * most peer_timeout and this time before that replica's lease ended. */
 #define ACK_DELAY (3 * USEC_PER_SEC)
 
-#define REPLACEMENT_WAIT USEC_PER_SEC /* after the loss of a replica */
+#define REPLACEMENT_WAIT USEC_PER_SEC /* after the loss or the return of a replica */
 
 static usec_t
 lease_until(const struct worker *w)
@@ -52,8 +52,22 @@ replicas_suffice(const struct worker *w, const struct command *c)
     return 2 * reached > view_quorum_replicas(w->view) && !is_unlinked;
 }
 
-/* True if the key has just lost a replica, and enough nodes live for another to take its place.
- * With a witness, the ring may shrink instead. */
+/* Returns since when a replica has been out of reach; 0: it is not. One that returns counts in the
+ * ring before its link is up, so its time begins again. */
+static usec_t
+replica_missed_since(const struct view_node *n, const struct link *l)
+{
+    if (n->state == MEMBER_DEAD) {
+        return n->since;
+    }
+    if (l == NULL || l->state == LINK_UP) {
+        return 0;
+    }
+    return n->state < MEMBER_DEAD && n->live_since > l->lost ? n->live_since : l->lost;
+}
+
+/* True if the key has just lost or regained a replica, and enough nodes live for a majority. With
+ * a witness, the ring may shrink instead. */
 static bool
 replacement_is_near(const struct worker *w, const struct command *c)
 {
@@ -65,7 +79,7 @@ replacement_is_near(const struct worker *w, const struct command *c)
     for (unsigned i = 0; i < count; i++) {
         const struct view_node *n = &v->node[target[i]];
         const struct link *l = target[i] != v->self ? peers_at(w->peers, target[i]) : NULL;
-        usec_t lost = n->state == MEMBER_DEAD ? n->since : l && l->state != LINK_UP ? l->lost : 0;
+        usec_t lost = replica_missed_since(n, l);
 
         is_recent |= lost != 0 && w->now - lost < REPLACEMENT_WAIT;
     }

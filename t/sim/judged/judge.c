@@ -455,6 +455,10 @@ may_fail(const struct judge *j, const struct call *c)
     if (c->began - RETURNED >= e->ended) {
         return false;
     }
+    if (c->verb >= VERB_PREFIX && scenario_count(e->members) == 2 && c->began < e->ended &&
+        j->scenario->top_level == LEVEL_QUORUM) {
+        return true; /* one of two nodes is no majority */
+    }
     if (e->kind >= FAILURE_DEMOTED && c->began < e->began + SERVED) {
         return true;
     }

@@ -174,6 +174,26 @@ Test(quorum, command_is_refused_if_no_replacement_comes)
     cr_expect(gets(TOO_FEW));
 }
 
+Test(quorum, command_waits_for_the_link_to_a_replica_that_has_just_returned)
+{
+    unsigned lost = second_of_two_replicas_crashes();
+    struct view *v = m.node[0].node->view;
+
+    for (unsigned i = 0; i < 40; i++) {
+        mesh_wait(&m, 50 * USEC_PER_MSEC);
+    }
+    say("incr", key, " 1");
+    cr_assert(gets(TOO_FEW));
+    v->node[view_find(v, mesh_id(lost))].live_since = m.node[0].now;
+    say("incr", key, " 1");
+    cr_expect(gets(""), "%.*s", (int)client.got.len, client.got.ptr);
+    m.cut[0][lost] = false;
+    for (unsigned i = 0; i < 18; i++) {
+        mesh_wait(&m, 50 * USEC_PER_MSEC);
+    }
+    cr_expect(gets("2\r\n"), "%.*s", (int)client.got.len, client.got.ptr);
+}
+
 Test(quorum, orphaned_key_is_refused)
 {
     memset(m.quorum.orphaned, 0xff, sizeof m.quorum.orphaned);
