@@ -107,6 +107,18 @@ host_fix_view(struct host *h)
     ring_entries_free(ops);
 }
 
+void
+host_lock_out(struct host *h)
+{
+    struct membership_out out;
+
+    membership_locked_out(h->control, host_now(h), &out);
+    host_obey(h, &out);
+    if (membership_is_locked_out(h->control)) {
+        sim_trace(h->world, "node %u: is locked out", h->index);
+    }
+}
+
 size_t
 host_seeds(const struct host *h, struct addr ret[NETWORK_SITES_MAX])
 {
@@ -191,7 +203,12 @@ host_start_control(struct host *h)
         old_release_act(h->control, h->protocol, host_now(h));
     }
     files.saves_votes = h->has_disk && !lacks_voters;
-    (void)membership_resume(h->control, &files, host_now(h));
+    if (membership_resume(h->control, &files, host_now(h))) {
+        usec_t wait = membership_restore_wait(h->control, host_now(h));
+
+        sim_trace(h->world, "node %u: waits at most %.1f s for the earlier members", h->index,
+                  (double)wait / USEC_PER_SEC);
+    }
     membership_tick(h->control, host_now(h), &out);
     host_obey(h, &out);
     seeds_tell(h);

@@ -455,7 +455,9 @@ greeted_turn(struct conn *c)
         sim_fail(h->world, "node %u cannot parse the handshake of node %u", h->index,
                  c->site);
     }
-    verdict = hello.from == host_id(h->index) ? PEER_SELF : PEER_WELCOME;
+    verdict = hello.from == host_id(h->index) ? PEER_SELF
+              : host_is_shut_off(h, c->site)  ? PEER_KEY
+                                              : PEER_WELCOME;
     conn_hello(c, hello.purpose, verdict);
     if (!conn_drain(c)) {
         return;
@@ -509,6 +511,9 @@ greeting_turn(struct conn *c, uint64_t *ret_nonce)
     if (!peer_read_hello(c->in.ptr, &hello)) {
         sim_fail(c->host->world, "node %u cannot parse the handshake reply of node %u",
                  c->host->index, c->site);
+    }
+    if (hello.verdict == PEER_KEY && c->kind == CONN_SYNC_CALL && c->host->control) {
+        host_lock_out(c->host);
     }
     if (hello.verdict != PEER_WELCOME ||
         (c->kind == CONN_LINK && !link_has_reached(c->link, hello.nonce))) {

@@ -77,6 +77,8 @@ void sim_gateway_tick(struct host *h);
 void sim_gateway_on_state(struct host *h, const struct addr *from, struct slice bytes);
 void sim_gateway_on_evidence(struct host *h, node_id id, enum member_evidence what);
 
+/* True if the host has no cluster key in common with that site. */
+bool host_is_shut_off(const struct host *h, unsigned site);
 /* Publishes a view. */
 void host_adopt(struct host *h, struct view *v);
 /* Wakes the main loop by that local time. */
@@ -105,6 +107,8 @@ struct last_run_files host_last_run(struct host *h);
 /* host_membership.c.  Starts gossip; or publishes a view that never changes. */
 void host_start_control(struct host *h);
 void host_fix_view(struct host *h);
+/* Reports that a called node has none of its keys. */
+void host_lock_out(struct host *h);
 /* Gets the addresses of its seeds, and returns their count. */
 size_t host_seeds(const struct host *h, struct addr ret[NETWORK_SITES_MAX]);
 /* Carries out the actions that membership requests. */

@@ -94,6 +94,12 @@ host_quota_wait(const struct host *h)
     return h->slowness > phase ? h->slowness - phase : 0;
 }
 
+bool
+host_is_shut_off(const struct host *h, unsigned site)
+{
+    return h->paths->site[h->index].has_wrong_keys != h->paths->site[site].has_wrong_keys;
+}
+
 void
 host_name(unsigned index, char room[static 32])
 {
@@ -469,7 +475,7 @@ host_on_datagram(void *arg, unsigned from, struct slice bytes)
     struct host *h = arg;
     struct host_packet *p;
 
-    if (h->packet_count == PACKETS_MAX) {
+    if (h->packet_count == PACKETS_MAX || host_is_shut_off(h, from)) {
         h->paths->lost++;
         return;
     }

@@ -32,6 +32,7 @@ struct datagram;
 struct site {
     bool powered;   /* false: no response at all, not even a reset */
     bool listening; /* false: connections are refused, datagrams dropped */
+    bool has_wrong_keys; /* no other node understands it, nor it them */
     void (*datagram)(void *arg, unsigned from, struct slice bytes);
     void (*accept)(void *arg, struct tcp_end *end, int port);
     void *arg;

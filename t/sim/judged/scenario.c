@@ -455,6 +455,8 @@ episode_draw(struct draft *d, enum failure kind)
                          .healed = INT64_MAX };
 
     e.is_audited = pick(r, 3) == 0 && kind_is_simple(kind);
+    e.has_wrong_keys =
+        (kind == FAILURE_CRASH || kind == FAILURE_RESTART) && s->seeds == SEEDS_ALL && ms % 3 == 0;
     victims_draw(d, &e);
     members_change(d, &e);
     if (kind >= FAILURE_ZONE && s->has_short_timers && pick(r, 4) == 0) {

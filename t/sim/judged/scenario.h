@@ -108,6 +108,7 @@ struct episode {
     bool is_audited;   /* no values are written, and all sessions are looked up before and during */
     bool flushes;      /* a client sends flush_all meanwhile */
     bool forgets;      /* the operator sends forget for the victims that are gone */
+    bool has_wrong_keys; /* the victim returns with them, until they are corrected */
     bool is_unseeded;  /* the new node has no seeds, until the operator sends join */
     usec_t pace;       /* from the exit of one node to the stop of the next; 0: all stop together */
     usec_t start_pace; /* between their starts */

@@ -32,6 +32,7 @@ episode_print(const struct episode *e)
     for (unsigned i = 0; i < e->order_count; i++) {
         fprintf(stderr, "%s %u", i == 0 ? ", order" : "", e->order[i]);
     }
+    machines_print(", wrong keys", e->has_wrong_keys ? e->victims : 0);
     machines_print(", gone", e->gone);
     machines_print(", wiped", e->wiped);
     machines_print(", early", e->early);

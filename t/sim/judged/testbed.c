@@ -9,6 +9,7 @@
 #define STOP_MAX       (130 * USEC_PER_SEC) /* twice drain_timeout, and 10 s */
 #define FORGET_MAX     (70 * USEC_PER_SEC)  /* an isolated node suspects others for a minute */
 #define SITE_DISTANCE  (2 * USEC_PER_MSEC)  /* each way */
+#define LOCKED_OUT     (3 * USEC_PER_SEC)
 #define STALL          (250 * USEC_PER_MSEC)
 #define STALL_PERIOD   (300 * USEC_PER_MSEC)
 
@@ -518,7 +519,12 @@ testbed_mend(struct testbed *t, const struct episode *e)
         } else if (e->failure == FAILURE_DISK_STALLS) {
             host_stall_disk(h, false);
         } else if (!h->running) {
+            t->paths.site[h->index].has_wrong_keys = e->has_wrong_keys;
             host_start(h);
         }
+    }
+    if (e->has_wrong_keys) {
+        testbed_run(t, LOCKED_OUT);
+        t->paths.site[e->victim].has_wrong_keys = false;
     }
 }
