@@ -210,21 +210,39 @@ isolation_lacks_seeds(const struct view *v)
     return false;
 }
 
-enum isolation_removal
-isolation_judge_removal(const struct view *v, bool has_waited)
+/* Counts the live nodes, up to two, and gets one of them. A gateway is no node. */
+static unsigned
+live_find(const struct view *v, const struct view_node **ret)
 {
-    bool is_isolated = isolation_holds(v);
+    unsigned count = 0;
 
-    if (v->is_gateway || (!is_isolated && !has_waited)) {
-        return REMOVAL_RUNS;
-    }
-    for (uint16_t i = 0; i < v->count; i++) {
-        if (i != v->self && v->node[i].state < MEMBER_DEAD) {
-            return REMOVAL_IS_REFUSED;
+    for (uint16_t i = 0; i < v->count && count < 2; i++) {
+        if (i == v->self ? !v->is_gateway : v->node[i].state < MEMBER_DEAD) {
+            *ret = &v->node[i];
+            count++;
         }
     }
-    if (!is_isolated) {
+    return count;
+}
+
+bool
+isolation_is_known(const struct view *v)
+{
+    const struct view_node *n;
+
+    return isolation_holds(v) && live_find(v, &n) > 0;
+}
+
+enum isolation_removal
+isolation_judge_removal(const struct view *v, bool was_isolated)
+{
+    const struct view_node *sole;
+
+    if (!was_isolated && !isolation_is_known(v)) {
         return REMOVAL_RUNS;
     }
-    return v->node[v->self].info.search == SEARCH_MAJORITY ? REMOVAL_WAITS : REMOVAL_IS_REFUSED;
+    if (live_find(v, &sole) != 1 || sole->info.search == SEARCH_MINORITY) {
+        return REMOVAL_IS_REFUSED;
+    }
+    return sole->info.search == SEARCH_DONE ? REMOVAL_RUNS : REMOVAL_WAITS;
 }

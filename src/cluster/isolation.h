@@ -50,13 +50,16 @@ bool isolation_holds(const struct view *v);
  * for a short wait. The real cluster may then be granting the same locks. */
 bool isolation_lacks_seeds(const struct view *v);
 
+/* The same as isolation_holds(), but false for a gateway that knows no live node yet. */
+bool isolation_is_known(const struct view *v);
+
 enum isolation_removal { REMOVAL_RUNS, REMOVAL_WAITS, REMOVAL_IS_REFUSED };
 
 /*
- * Judges a flush or a deletion by prefix. Invariant: one that an isolated node has received never
- * runs on another node. So it is refused, except by a node that needs no other one and is alone.
- * There it waits for the end of the isolation, and runs if the node is still alone then.
+ * Judges a flush or a deletion by prefix. Invariant: one that was received during an isolation
+ * never runs on a node that was met later. So it is refused, unless the only live node needs no
+ * other one. It then waits for the end of the isolation, and runs if that node is still alone.
  *
- * has_waited: an earlier call for this command has returned REMOVAL_WAITS.
+ * was_isolated: the command has waited in the input while isolation_is_known() was true.
  */
-enum isolation_removal isolation_judge_removal(const struct view *v, bool has_waited);
+enum isolation_removal isolation_judge_removal(const struct view *v, bool was_isolated);

@@ -150,6 +150,7 @@ stop_follow(struct cluster_io *g, bool exits)
 void
 cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
 {
+    wake_at(g, out->wake_at); /* first: a call that fails at once hastens it */
     if (out->keys != NULL) {
         cluster_io_keys_take(g, out->keys);
     }
@@ -182,7 +183,6 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
         event_report(g, &out->note[i]);
     }
     cluster_log_dead_members(&g->dead, membership_view(g->membership), g->config.loop->now);
-    wake_at(g, out->wake_at);
     stop_follow(g, out->exits);
     findings_follow(g);
     if (!g->is_up && membership_is_up(g->membership)) {
@@ -418,6 +418,7 @@ cluster_io_start(struct cluster_io *g, struct worker_threads *workers)
     (void)membership_seeds_unresolved(g->membership, g->seeds != NULL); /* not read yet */
     membership_tick(g->membership, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
+    cluster_io_follow_settings(g); /* they may have changed during the recovery */
     cluster_io_take_seeds(g);
 }
 

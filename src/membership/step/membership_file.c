@@ -201,13 +201,14 @@ membership_write_ring(struct membership *c, struct buf *out)
     return membership_send_header(c, c->self.nonce, out) && content_write(c, out);
 }
 
-/* True if the ring in use is the one that the rest of the content describes, and worth saving. */
+/* The content follows from the view, except for the end of a handover. Without a current view, its
+ * parts would describe different rings. */
 static bool
 ring_may_be_saved(const struct membership *c)
 {
-    bool is_current = !c->out.view_given || (!c->out.view_stale && !c->is_routine);
+    bool may_differ = !c->out.view_given || (c->life->stage != STOP_NONE && !c->out.view_stale);
 
-    return is_current && membership_has_files(c) && c->view->ring_ops > 0 &&
+    return may_differ && membership_has_files(c) && c->view->ring_ops > 0 &&
            !membership_keeps_saved_ring(c);
 }
 

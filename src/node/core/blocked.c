@@ -1,4 +1,5 @@
 #include "node/core/blocked.h"
+#include "cluster/isolation.h"
 #include "node/core/client.h"
 
 #include <assert.h>
@@ -61,6 +62,7 @@ blocked_begin(struct client *client, enum blocked_reason reason)
 
     assert(!reason_has_queue(client->blocked));
     client->blocked = reason;
+    client->was_isolated |= w->view != NULL && isolation_is_known(w->view);
     if (waits_for_disk(client)) {
         client->active = w->now; /* its command has arrived */
     }

@@ -82,7 +82,7 @@ struct client {
     bool                     has_locked : 1;    /* locked_at is valid: near_read.h */
     bool                     is_locking : 1;    /* the reply to a lock is outstanding */
     bool                     near_waited : 1;   /* in vain, among its unanswered reads */
-    bool                     waits_alone : 1;   /* its flush or deletion has: admit_removal() */
+    bool                     was_isolated : 1;  /* its input has waited in an isolation */
     bool                     lost;    /* a reply was lost; the connection must close */
     bool                     is_woken; /* blocked_wake() was called */
     bool                     flush_failed : 1; /* a node has not confirmed flush_all */

@@ -118,12 +118,3 @@ admit_waits_for_flash(struct client *client, const struct command *c, enum admit
              flash_admit_waits_for_room(client, command_bytes(client, c, origin))) ||
             ((checks & ADMIT_CHECK_VALUE) && waits_for_value(client, c, origin)));
 }
-
-enum isolation_removal
-admit_removal(struct client *d)
-{
-    enum isolation_removal verdict = isolation_judge_removal(d->worker->view, d->waits_alone);
-
-    d->waits_alone = verdict == REMOVAL_WAITS || (d->waits_alone && verdict == REMOVAL_IS_REFUSED);
-    return verdict;
-}

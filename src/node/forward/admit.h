@@ -20,7 +20,6 @@
  * All calls: the worker's thread. Tested in t/unit/node/forward/admit.c and forward.c.
  */
 #pragma once
-#include "cluster/isolation.h"
 #include "node/core/client.h"
 #include "node/core/route.h"
 #include "node/flash/flash_admit.h"
@@ -196,7 +195,3 @@ admit_command(struct client *client, const struct command *c, enum admit_origin 
     }
     return (struct admission){ .verdict = ADMIT_RUN, .node = node };
 }
-/* Judges the client's flush or deletion by prefix, as isolation_judge_removal() does. The caller
- * clears d->waits_alone when such a command begins. If it refuses one with that flag, it closes the
- * connection: the commands behind it were sent to the isolated node too. */
-enum isolation_removal admit_removal(struct client *d);

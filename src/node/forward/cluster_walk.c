@@ -504,16 +504,17 @@ rights_have_changed(struct client *d)
            tenant->table != d->walk->rights;
 }
 
-/* Ends a deletion that this node has received in its isolation, unless it may wait. */
+/* Ends a deletion that was received during an isolation, unless it may wait. */
 static bool
 deletion_is_refused(struct client *d)
 {
-    d->waits_alone &= d->walk->layout != 0;
-    if (admit_removal(d) != REMOVAL_IS_REFUSED) {
+    const struct view *v = d->worker->view;
+
+    if (isolation_judge_removal(v, d->was_isolated) != REMOVAL_IS_REFUSED) {
         return false;
     }
     key_walk_fail(d, RPL_WALK_INCOMPLETE);
-    d->closing |= d->waits_alone;
+    d->closing |= d->was_isolated && !isolation_is_known(v); /* as after a flush */
     return true;
 }
 

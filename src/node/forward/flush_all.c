@@ -22,7 +22,7 @@ enum flush_round {
 /* What the dead members mean for a flush. */
 enum reach {
     REACH_ALL,      /* none is a primary; they get the flush when they resync */
-    REACH_SOON,     /* a failover is due, or this gateway has yet to find its cluster */
+    REACH_SOON,     /* a failover is due, or this gateway knows no node yet */
     REACH_PARTIAL,  /* with one replica there is none, and they may return with their old data */
     REACH_MINORITY,
 };
@@ -146,7 +146,7 @@ round_is_repeated(const struct client *d)
            (d->flush_round != ROUND_PROBE || reach_of(d->worker->view) != REACH_MINORITY);
 }
 
-/* Holds or refuses a flush that this node has received in its isolation. */
+/* Holds or refuses a flush that was received during an isolation. */
 static bool
 isolated_run(struct client *d, const struct command *c, enum isolation_removal verdict)
 {
@@ -156,7 +156,8 @@ isolated_run(struct client *d, const struct command *c, enum isolation_removal v
     }
     d->begun = BEGUN_NOTHING;
     client_reply(d, c, &(struct reply){ .code = RPL_FLUSH_UNREACHED });
-    d->closing |= verdict == REMOVAL_IS_REFUSED && d->waits_alone;
+    /* Its socket may hold further commands from the time of the isolation. */
+    d->closing |= d->was_isolated && !isolation_is_known(d->worker->view);
     return true;
 }
 
@@ -171,7 +172,7 @@ flush_all_run(struct client *d, const struct command *c)
     }
     if (d->begun != BEGUN_FLUSH) {
         d->begun = BEGUN_FLUSH;
-        d->flush_refused = d->waits_alone = false;
+        d->flush_refused = false;
         d->flush_began = second_of(d->worker);
         d->flush_round = ROUND_PROBE;
         /* A command that this node refuses needs no probe. */
@@ -180,7 +181,7 @@ flush_all_run(struct client *d, const struct command *c)
                           !(d->worker->observed & WORKER_RECOVERING);
     }
     if (d->flush_round == ROUND_PROBE && d->flush_failed) {
-        enum isolation_removal verdict = admit_removal(d);
+        enum isolation_removal verdict = isolation_judge_removal(d->worker->view, d->was_isolated);
 
         if (verdict != REMOVAL_RUNS) {
             return isolated_run(d, c, verdict);

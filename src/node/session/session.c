@@ -540,6 +540,7 @@ session_catch_up(struct session *s, size_t n)
             d->behind_since = 0;
         }
         d->is_overdue = false;
+        d->was_isolated &= d->in.rest.len != n; /* all earlier input is done */
     }
     d->has_read_all = n < s->rx_room && n < SHORT_READ;
 }

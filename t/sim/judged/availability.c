@@ -80,13 +80,17 @@ availability_allows_error(const struct judge *j, const struct episode *e, const 
     return turnover_allows_error(j, e, c);
 }
 
-/* True if the value may be only on a node that is absent, or has only just returned. */
+/* True if the value may be only on a node that is absent, or has only just returned. A later write
+ * has gone to the nodes that run. */
 static bool
-value_is_away(const struct judge *j, const struct episode *e, const struct call *c)
+value_is_away(const struct judge *j, const struct episode *e, const struct call *write,
+              const struct call *c)
 {
+    usec_t settled = j->machines->changed_at + SERVES;
+
     return judge_level(j, c->key) != LEVEL_QUORUM && c->ended >= e->second &&
-           c->began <= e->healed &&
-           (absent_of(j, e) != 0 || c->began < j->machines->changed_at + SERVES);
+           c->began <= e->healed && write->began < settled &&
+           (absent_of(j, e) != 0 || c->began < settled);
 }
 
 bool
@@ -98,7 +102,7 @@ availability_allows_miss(const struct judge *j, const struct call *write, const 
         bool is_lost = judge_level(j, c->key) < e->loses_below && write->began <= e->lost_at;
 
         if (scenario_is_outage(e->failure) && c->ended >= e->began &&
-            (is_lost || value_is_away(j, e, c))) {
+            (is_lost || value_is_away(j, e, write, c))) {
             return true;
         }
     }

@@ -2,7 +2,7 @@
  * availability.h - judges whether the cluster serves while machines come, go, stall or pause.
  *
  * The rule is "never worse than memcached": a key may miss while its value is in doubt, and every
- * wait has a deadline. README.md has the table. Private to judge.c.
+ * wait has a deadline. README.md has the table. Private to the judge.
  */
 #pragma once
 #include "judge.h"

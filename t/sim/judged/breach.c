@@ -23,7 +23,8 @@ static bool
 row_matches(const struct breach_row *row, const struct episode *e, enum symptom symptom,
             enum level level)
 {
-    if (symptom == SYMPTOM_LOSES && level == LEVEL_QUORUM && e->loses_below == LEVEL_QUORUM) {
+    if (symptom == SYMPTOM_LOSES && level == LEVEL_QUORUM && e->loses_below == LEVEL_QUORUM &&
+        (e->forgets || e->wiped != 0)) {
         symptom = SYMPTOM_FREES_LOCK;
     }
     return (row->kind == e->kind || row->kind == FAILURE_ANY) && row->symptom == symptom &&

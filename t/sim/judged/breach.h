@@ -1,7 +1,7 @@
 /*
  * breach.h - ends the run at a broken promise, unless t/sim/broken_promises.def lists it.
  *
- * Only a lack of service can be listed. An outdated or wrong value always ends the run.
+ * A wrong value always ends the run. So does an outdated one, unless a split could explain it.
  */
 #pragma once
 #include "ledger.h"
@@ -12,8 +12,9 @@
 enum symptom {
     SYMPTOM_FAILS,      /* a command gets an error, a late reply or none */
     SYMPTOM_MISSES,     /* a key misses during the episode */
-    SYMPTOM_LOSES,      /* a key from before its end misses, during it or afterwards */
-    SYMPTOM_FREES_LOCK, /* ... and it is at quorum, and a node that has stopped later is lost */
+    SYMPTOM_LOSES,  /* the same, and it stays lost */
+    SYMPTOM_FREES_LOCK, /* ... at quorum, as a node that stopped later is forgotten or empty */
+    SYMPTOM_SPLITS,     /* replies are as in a split: keys miss, and the sides differ */
     SYMPTOM_JOINS_LATE,
     SYMPTOM_NEVER_IN_SYNC,
     SYMPTOM_AWAITS_COPY, /* a quorum key with two replicas fails after the end of the failure */

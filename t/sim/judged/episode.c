@@ -160,6 +160,9 @@ episode_run(struct workload *w, struct scenario *s, struct episode *e)
     if (!sync_await(w)) {
         return false;
     }
+    if (scenario_is_turnover(e->failure) || e->loses_below != LEVEL_ONE) {
+        workload_take_stock(w);
+    }
     e->healed = now_of(w);
     if (e->kind == FAILURE_DEMOTED) {
         e[-1].healed = e->healed;

@@ -1,20 +1,14 @@
 #include "judge.h"
 #include "availability.h"
 #include "judge_episodes.h"
+#include "service.h"
 #include <stdlib.h>
 
-#define SECONDS(n)  ((n)*USEC_PER_SEC)
 #define UNSENT      SECONDS(1)  /* "in sync" covers only writes that are older */
 #define TTL_BLUR    SECONDS(2)  /* expiry times are whole seconds of two clocks */
 #define TOUCH_BLUR  SECONDS(2)  /* so is the order of touches on two sides */
-#define NOTICED     SECONDS(5)  /* from then on a minority knows that it is one */
-#define DEMOTED     SECONDS(15) /* ... and a node with a slow device has handed over */
-#define PROBED      SECONDS(3)  /* ... and a node knows that its device fails */
-#define RETURNED    SECONDS(10) /* after its failure has ended, a node serves */
-#define FAILOVER    SECONDS(1)
-#define SERVED      SECONDS(3)             /* for any reply, also after the loss of a zone */
+#define MET         SECONDS(3) /* after their starts, the nodes have found each other */
 #define RECLAIMED   (1100 * USEC_PER_MSEC) /* after a write, flash has made room for the next */
-#define STALL       (150 * USEC_PER_MSEC)
 #define NODE_WINDOW (SCENARIO_MEMORY / 10 * 4) /* bytes; doc/sizing.md */
 
 /* -- the order of calls ------------------------------------------------------------------------ */
@@ -58,12 +52,21 @@ is_on_lost_disk(const struct judge *j, const struct call *write, const struct ca
            judge_level(j, c->key) == LEVEL_ONE;
 }
 
+/* True if the call may have run while a node of that outage was down, or not yet found. */
+static bool
+ran_apart(const struct judge *j, const struct episode *outage, const struct call *c)
+{
+    usec_t from = judge_level(j, c->key) == LEVEL_ONE ? outage->began : outage->alone;
+
+    return c->ended > from && c->began - MET < outage->together;
+}
+
 /* True if a reply has to show the effect of an earlier call. */
 static bool
 must_show(const struct judge *j, const struct call *earlier, const struct call *c)
 {
     enum level level = judge_level(j, c->key);
-    const struct episode *split = episode_of(j, scenario_splits, c), *end;
+    const struct episode *split = episode_of(j, j->splits, c), *end;
     const struct episode *early = episode_of(j, starts_early, c);
 
     if (earlier->outcome != OUTCOME_OK || !precedes(earlier, c) || may_be_unsent(j, earlier)) {
@@ -76,7 +79,7 @@ must_show(const struct judge *j, const struct call *earlier, const struct call *
         is_on_lost_disk(j, earlier, c)) {
         return false;
     }
-    if (early != NULL && earlier->ended > (level == LEVEL_ONE ? early->began : early->alone)) {
+    if (early != NULL && ran_apart(j, early, earlier)) {
         return false;
     }
     end = episode_find(j, ends_a_process, earlier->began, earlier->ended + UNSENT);
@@ -133,9 +136,10 @@ is_binding(const struct judge *j, const struct call *write, const struct call *c
 static bool
 flush_was_refused(const struct judge *j, const struct call *f)
 {
-    const struct episode *e = episode_of(j, scenario_splits, f);
+    const struct episode *e = episode_of(j, j->splits, f);
 
-    return f->outcome == OUTCOME_ERROR && e != NULL && e->failure != FAILURE_FREEZE &&
+    return f->outcome == OUTCOME_ERROR && e != NULL &&
+           (e->failure == FAILURE_SPLIT || e->failure == FAILURE_REJECT) &&
            scenario_hits(e, f->door) && f->began > e->began + NOTICED && f->ended < e->ended;
 }
 
@@ -193,14 +197,14 @@ is_one_sided(const struct judge *j, const struct call *c)
 {
     const struct episode *early = episode_of(j, starts_early, c);
 
-    return early != NULL && c->ended > early->alone && judge_level(j, c->key) != LEVEL_QUORUM;
+    return early != NULL && ran_apart(j, early, c) && judge_level(j, c->key) != LEVEL_QUORUM;
 }
 
 static const char *
 bumps_judge(const struct judge *j, const struct call *write, const struct call *c)
 {
     bool is_exact = judge_level(j, c->key) == LEVEL_QUORUM ||
-                    (episode_find(j, scenario_splits, write->began, c->ended) == NULL &&
+                    (episode_find(j, j->splits, write->began, c->ended) == NULL &&
                      (judge_level(j, c->key) == LEVEL_ALL ||
                       episode_find(j, undoes_level_one, write->began, c->ended) == NULL));
     int least = 0, most = 0;
@@ -258,12 +262,12 @@ may_expire_early(const struct judge *j, const struct call *touch, const struct c
 static bool
 miss_may_have_touched(const struct judge *j, const struct call *touch, const struct call *c)
 {
-    const struct episode *split = episode_of(j, scenario_splits, touch);
+    const struct episode *split = episode_of(j, j->splits, touch);
 
     return touch->outcome == OUTCOME_MISS &&
            (touch->verb == VERB_GAT ||
             (split != NULL && touch->began <= split->began &&
-             split == episode_of(j, scenario_splits, c) && judge_level(j, c->key) != LEVEL_QUORUM));
+             split == episode_of(j, j->splits, c) && judge_level(j, c->key) != LEVEL_QUORUM));
 }
 
 /* True if the expiry time is that of the last touch, or of a call that may count as the last. */
@@ -359,13 +363,6 @@ may_be_evicted(const struct judge *j, const struct call *write, const struct cal
     return j->ledger->written - last->written >= NODE_WINDOW && !is_witnessed(j, c);
 }
 
-/* Counters are too small for flash. */
-static bool
-needs_flash(const struct call *c)
-{
-    return (c->verb == VERB_GET || c->verb == VERB_GAT) && ledger_group(c->key) != GROUP_COUNTER;
-}
-
 /* True if the call may still take effect when a later one begins. */
 static bool
 may_linger(const struct judge *j, const struct call *open, const struct call *later)
@@ -375,21 +372,11 @@ may_linger(const struct judge *j, const struct call *open, const struct call *la
     return later == NULL || e == NULL || later->began <= e->healed;
 }
 
-/* True if the primary may be unable to read the value in time. */
-static bool
-may_be_unreadable(const struct judge *j, const struct call *c)
-{
-    const struct episode *device = episode_of(j, scenario_is_of_device, c);
-
-    return needs_flash(c) && device != NULL &&
-           (c->began < device->began + DEMOTED || device->failure == FAILURE_DEVICE_PAUSES);
-}
-
 /* True if a node that answers for the key may have no copy, or cannot read it. */
 static bool
 may_be_out_of_reach(const struct judge *j, const struct call *write, const struct call *c)
 {
-    const struct episode *split = episode_of(j, scenario_splits, c);
+    const struct episode *split = episode_of(j, j->splits, c);
     enum level level = judge_level(j, c->key);
     /* A reserved key has its copies, however rarely it is read. */
     usec_t until = is_reserved(j, write) ? write->ended + UNSENT : c->ended;
@@ -397,7 +384,7 @@ may_be_out_of_reach(const struct judge *j, const struct call *write, const struc
     if (may_be_unreadable(j, c) || availability_allows_miss(j, write, c)) {
         return true;
     }
-    if (level != LEVEL_QUORUM && split != NULL && !scenario_is_pause(split->failure) &&
+    if (level != LEVEL_QUORUM && split != NULL &&
         (level == LEVEL_ONE || scenario_hits(split, c->door))) {
         return true;
     }
@@ -424,7 +411,7 @@ write_to_find(const struct judge *j, const struct call *c)
             may_be_gone |= w->verb == VERB_DELETE ||
                            (w->ttl > 0 && w->ttl < 10 && may_have_run(w)) ||
                            (w->outcome == OUTCOME_MISS && w->verb >= VERB_TOUCH &&
-                            (w->verb != VERB_GAT || episode_of(j, scenario_splits, w) != NULL));
+                            (w->verb != VERB_GAT || episode_of(j, j->splits, w) != NULL));
             write = is_store(w) && is_binding(j, w, c) ? w : NULL;
         }
     }
@@ -435,179 +422,65 @@ write_to_find(const struct judge *j, const struct call *c)
     return write;
 }
 
-/* -- errors and delays ------------------------------------------------------------------------- */
+/* -- a call ------------------------------------------------------------------------------------ */
 
+/* True if the list excuses that the call has not found that write. */
 static bool
-may_fail(const struct judge *j, const struct call *c)
+miss_is_listed(struct judge *j, const struct call *write, const struct call *c)
 {
-    const struct episode *e = episode_of(j, is_any, c);
-    bool is_quorum = c->verb < VERB_PREFIX && judge_level(j, c->key) == LEVEL_QUORUM;
-
-    if (c->verb < VERB_PREFIX && c->verb >= VERB_TOUCH && may_be_flushed(j, c)) {
-        return true;
-    }
-    if (e == NULL) {
-        return false;
-    }
-    if (availability_applies(e->failure)) {
-        return availability_allows_error(j, e, c);
-    }
-    if (c->began - RETURNED >= e->ended) {
-        return false;
-    }
-    if (c->verb >= VERB_PREFIX && scenario_count(e->members) == 2 && c->began < e->ended &&
-        j->scenario->top_level == LEVEL_QUORUM) {
-        return true; /* one of two nodes is no majority */
-    }
-    if (e->kind >= FAILURE_DEMOTED && c->began < e->began + SERVED) {
-        return true;
-    }
-    /* These clusters have peer_error=error. */
-    if (may_be_unreadable(j, c) || (scenario_is_of_device(e->failure) && c->verb == VERB_BUMP &&
-                                    ledger_group(c->key) != GROUP_COUNTER)) {
-        return true;
-    }
-    if (is_quorum && hits_two_nodes(e->failure)) {
-        return true; /* two of its replicas may be out */
-    }
-    /* The next primary may be unable to tell whether a change was executed. */
-    if (c->verb >= VERB_TOUCH && c->verb < VERB_PREFIX && c->began < e->began + FAILOVER &&
-        (ends_a_process(e->failure) || e->failure == FAILURE_FREEZE)) {
-        return true;
-    }
-    if (e->failure == FAILURE_SPLIT || e->failure == FAILURE_REJECT) {
-        if (c->began - SERVED >= e->ended) {
-            return is_quorum && e->replicas == 2; /* they need the node's resync */
-        }
-        if (c->began < e->began + (e->kind >= FAILURE_ZONE ? SERVED : NOTICED) ||
-            c->ended > e->ended || c->verb >= VERB_PREFIX) {
-            return true;
-        }
-    }
-    if (e->failure == FAILURE_JOIN || e->failure == FAILURE_LONE_JOIN) {
-        return scenario_hits(e, c->door) && c->began < e->ended;
-    }
-    return scenario_hits(e, c->door) || e->failure == FAILURE_LOST_REPLIES ||
-           (is_quorum && e->replicas == 2 &&
-            (e->failure != FAILURE_DRAIN || scenario_count(e->members) == 2));
-}
-
-static const char *
-delay_judge(const struct judge *j, const struct call *c)
-{
-    const struct episode *e = episode_of(j, is_any, c);
-
-    if (e == NULL || e->failure != FAILURE_DEVICE_SLOW || c->is_audit || c->verb >= VERB_SET ||
-        c->ended - c->began - c->lag < STALL) {
-        return NULL;
-    }
-    /* Like any write, it waits for replicas that may lack memory. */
-    if (c->verb == VERB_TOUCH && judge_level(j, c->key) != LEVEL_ONE &&
-        c->began < e->began + DEMOTED) {
-        return NULL;
-    }
-    if (!needs_flash(c)) {
-        return "a command that needs no value has waited for the device";
-    }
-    return c->began > e->began + DEMOTED && c->ended < e->ended
-               ? "a node with a slow device is still a primary"
-               : NULL;
-}
-
-static const char *
-status_judge(const struct judge *j, const struct call *c)
-{
-    const struct episode *e = episode_of(j, scenario_is_of_device, c);
-
-    return c->outcome == OUTCOME_OK && e != NULL && e->failure == FAILURE_DEVICE_FAILS &&
-                   c->began > e->began + PROBED && c->ended < e->ended
-               ? "a node says \"in sync\" while copies cannot be read"
-               : NULL;
-}
-
-static bool
-door_has_failed(const struct judge *j, const struct call *c)
-{
-    for (unsigned i = 0; i < j->scenario->count; i++) {
-        const struct episode *e = &j->scenario->episode[i];
-
-        if (e->began > c->ended || e->healed < c->began) {
-            continue;
-        }
-        if (availability_applies(e->failure)      ? availability_allows_error(j, e, c)
-            : e->failure == FAILURE_DEVICE_PAUSES ? c->door == e->other
-                                                  : scenario_hits(e, c->door)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Returns how the cluster has failed to serve the call, or NULL. */
-static const char *
-service_judge(const struct judge *j, const struct call *c)
-{
-    if (c->outcome == OUTCOME_LOST) {
-        return door_has_failed(j, c) ? NULL : "a command has got no reply";
-    }
-    if (c->outcome == OUTCOME_ERROR) {
-        return may_fail(j, c) ? NULL : "a command has failed";
-    }
-    bool is_late = c->verb < VERB_PREFIX && !c->is_audit && c->ended - c->began - c->lag > SERVED;
-
-    return is_late && !may_fail(j, c) ? "a command has waited for more than 3 s" : NULL;
-}
-
-static enum symptom
-symptom_of(const struct judge *j, const struct call *c)
-{
-    const struct episode *e = episode_of(j, is_any, c);
-    bool is_quorum = c->verb < VERB_PREFIX && judge_level(j, c->key) == LEVEL_QUORUM;
-
-    return is_quorum && e != NULL && !availability_applies(e->failure) && e->replicas == 2 &&
-                   c->began > e->ended
-               ? SYMPTOM_AWAITS_COPY
-               : SYMPTOM_FAILS;
-}
-
-/* True if the call has not found a key that had to exist, and that is not listed. */
-static bool
-key_is_lost(struct judge *j, const struct call *c)
-{
-    const struct call *write = write_to_find(j, c);
     enum level level = judge_level(j, c->key);
+
+    if (breach_is_listed(j->scenario, SYMPTOM_LOSES, level, c->began, c->ended)) {
+        j->lost_by[c->key] = (uint32_t)(c - j->ledger->call);
+    }
+    return write < &j->ledger->call[j->lost_by[c->key]] ||
+           breach_is_listed(j->scenario, SYMPTOM_MISSES, level, c->began, c->ended);
+}
+
+/* For a reply that shows a value or a miss. */
+static const char *
+reply_judge(struct judge *j, const struct call *c)
+{
     bool misses = c->verb == VERB_ADD ? c->outcome == OUTCOME_OK
                                       : c->outcome == OUTCOME_MISS && c->verb != VERB_DELETE;
+    const struct call *write = misses ? write_to_find(j, c) : NULL;
 
-    j->reads++;
-    j->exact += write != NULL;
-    if (write == NULL || !misses ||
-        breach_is_listed(j->scenario, SYMPTOM_MISSES, level, c->began, c->ended)) {
-        return false;
+    if (write != NULL && !miss_is_listed(j, write, c)) {
+        return "a key is lost";
     }
-    return !breach_is_listed(j->scenario, SYMPTOM_LOSES, level, write->began, c->ended);
+    return c->outcome == OUTCOME_OK && c->value != 0 ? value_judge(j, c) : NULL;
+}
+
+static bool
+splits_or_pauses(enum failure f)
+{
+    return scenario_splits(f) || f == FAILURE_SWITCH_PAUSES;
+}
+
+/* True if the reply would be right had a pause of the switch been a split, and that is listed. */
+static bool
+split_is_listed(struct judge *j, const struct call *c)
+{
+    j->splits = splits_or_pauses;
+
+    bool is_right = reply_judge(j, c) == NULL;
+
+    j->splits = scenario_splits;
+    return is_right && breach_is_listed(j->scenario, SYMPTOM_SPLITS, LEVEL_ONE, 0, c->ended);
 }
 
 const char *
 judge_call(struct judge *j, const struct call *c)
 {
-    enum level level = c->verb < VERB_PREFIX ? judge_level(j, c->key) : LEVEL_ONE;
-    const char *wrong;
+    bool changes_key = c->verb >= VERB_TOUCH && c->verb < VERB_PREFIX;
+    const char *wrong = service_judge(j, c, changes_key && may_be_flushed(j, c));
 
-    if (c->verb == VERB_STATUS) {
-        return status_judge(j, c);
-    }
-    wrong = service_judge(j, c);
-    if (wrong != NULL &&
-        !breach_is_listed(j->scenario, symptom_of(j, c), level, c->began, c->ended)) {
+    if (wrong != NULL || c->outcome >= OUTCOME_ERROR || c->verb == VERB_SET ||
+        c->verb >= VERB_PREFIX) {
         return wrong;
     }
-    if (c->outcome >= OUTCOME_ERROR || c->verb == VERB_SET || c->verb >= VERB_PREFIX) {
-        return NULL;
-    }
-    if (key_is_lost(j, c)) {
-        return "a key is lost";
-    }
-    wrong = c->outcome == OUTCOME_OK && c->value != 0 ? value_judge(j, c) : NULL;
-    return wrong != NULL ? wrong : delay_judge(j, c);
+    j->reads++;
+    j->exact += write_to_find(j, c) != NULL;
+    wrong = reply_judge(j, c);
+    return wrong != NULL && !split_is_listed(j, c) ? wrong : NULL;
 }

@@ -1,10 +1,14 @@
 /*
- * judge_episodes.h - finds the episodes that a call may have met. Private to judge.c.
+ * judge_episodes.h - finds the episodes that a call may have met. Private to the judge.
  */
 #pragma once
 #include "judge.h"
 
-typedef bool failure_test(enum failure f);
+
+#define SECONDS(n) ((n)*USEC_PER_SEC)
+#define NOTICED    SECONDS(5)  /* from then on a minority knows that it is one */
+#define DEMOTED    SECONDS(15) /* ... and a node with a slow device has handed over */
+#define STALL      (150 * USEC_PER_MSEC)
 
 static inline bool
 is_any(enum failure f)
@@ -16,8 +20,8 @@ is_any(enum failure f)
 static inline bool
 loses_cold_keys(enum failure f)
 {
-    return !scenario_splits(f) && f != FAILURE_LOST_REPLIES && f != FAILURE_DISK_STALLS &&
-           f != FAILURE_GATEWAY_PAUSES;
+    return !scenario_splits(f) && !scenario_is_pause(f) && f != FAILURE_LOST_REPLIES &&
+           f != FAILURE_DISK_STALLS;
 }
 
 static inline bool
@@ -73,4 +77,21 @@ static inline const struct episode *
 episode_of(const struct judge *j, failure_test *is, const struct call *c)
 {
     return episode_find(j, is, c->began, c->ended);
+}
+
+/* Counters are too small for flash. */
+static inline bool
+needs_flash(const struct call *c)
+{
+    return (c->verb == VERB_GET || c->verb == VERB_GAT) && ledger_group(c->key) != GROUP_COUNTER;
+}
+
+/* True if the primary may be unable to read the value in time. */
+static inline bool
+may_be_unreadable(const struct judge *j, const struct call *c)
+{
+    const struct episode *device = episode_of(j, scenario_is_of_device, c);
+
+    return needs_flash(c) && device != NULL &&
+           (c->began < device->began + DEMOTED || device->failure == FAILURE_DEVICE_PAUSES);
 }

@@ -96,8 +96,10 @@ starts_play(struct workload *w, struct episode *e, unsigned machines, usec_t pac
         struct host *h = &w->testbed->host[e->order[i]];
 
         if ((machines >> h->index & 1) != 0 && !h->running) {
-            e->alone = e->alone < now_of(w) ? e->alone : now_of(w);
             host_start(h);
+            if (pace != 0 || machines == e->early) {
+                e->alone = e->alone < now_of(w) ? e->alone : now_of(w);
+            }
             if (pace != 0) {
                 idle(w, pace);
             }
@@ -180,6 +182,8 @@ outage_play(struct workload *w, struct episode *e)
         e->lost_at = now_of(w);
         returns_play(w, e);
     }
+    e->together = w->testbed->machines.started_at > e->began ? w->testbed->machines.started_at
+                                                             : now_of(w);
     if (e->gone != 0) {
         gone_replace(w, e);
     } else if (e->failure == FAILURE_FRESH_START) {

@@ -335,6 +335,7 @@ static void
 members_change(struct draft *d, struct episode *e)
 {
     bool replaces = e->kind == FAILURE_REPLACE || e->kind == FAILURE_REFRESH;
+    bool loses_majority = scenario_count(d->members) == 2 && d->scenario->top_level == LEVEL_QUORUM;
     enum seeds setup = d->scenario->seeds;
 
     if (e->kind == FAILURE_REPLACE) {
@@ -346,7 +347,7 @@ members_change(struct draft *d, struct episode *e)
         }
     }
     e->forgets = e->newcomers != 0 && e->gone != 0 && e->kind != FAILURE_REFRESH &&
-                 (pick(&d->rng, 2) == 0 || (replaces && scenario_count(d->members) == 2));
+                 (pick(&d->rng, 2) == 0 || (replaces && loses_majority));
     d->members = (d->members & ~e->gone) | e->newcomers;
     if (e->seeds == 0) {
         bool has_sole_seed = (setup == SEEDS_FIRST || setup == SEEDS_SOLE) && (d->members & 1) != 0;
@@ -451,6 +452,7 @@ episode_draw(struct draft *d, enum failure kind)
                          .ended = INT64_MAX,
                          .second = INT64_MAX,
                          .alone = INT64_MAX,
+                         .together = INT64_MAX,
                          .lost_at = INT64_MAX,
                          .healed = INT64_MAX };
 

@@ -118,7 +118,8 @@ struct episode {
     unsigned replicas; /* the fewest that keys may have during the failure */
     usec_t began, ended;
     usec_t second;          /* of an outage: when the second node went down */
-    usec_t alone;           /* ... and when the first one started again */
+    usec_t alone;    /* ... from when on some ran without others that return, */
+    usec_t together; /* ... and when the last of those started */
     enum level loses_below; /* keys of lower levels may have lost their last copy, */
     usec_t lost_at;         /* ... if they were written by then */
     usec_t healed;          /* when all nodes said "in sync" again */
@@ -165,8 +166,7 @@ const char *scenario_word(enum failure failure);
 static inline bool
 scenario_splits(enum failure f)
 {
-    return f == FAILURE_FREEZE || f == FAILURE_SPLIT || f == FAILURE_REJECT ||
-           f == FAILURE_SWITCH_PAUSES;
+    return f == FAILURE_FREEZE || f == FAILURE_SPLIT || f == FAILURE_REJECT;
 }
 
 static inline bool

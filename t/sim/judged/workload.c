@@ -294,7 +294,8 @@ void
 workload_init(struct workload *w, struct testbed *t)
 {
     *w = (struct workload){ .testbed = t, .doors = SCENARIO_GATEWAY + 1 };
-    w->judge = (struct judge){ .ledger = &w->ledger,
+    w->judge = (struct judge){ .splits = scenario_splits,
+                               .ledger = &w->ledger,
                                .scenario = t->scenario,
                                .machines = &t->machines,
                                .flashed_at = &t->world.flashed_at };
@@ -374,6 +375,22 @@ workload_audit(struct workload *w, enum level level, bool reads_first)
         workload_rest(w);
         testbed_run(w->testbed, KEY_PAUSE);
     }
+}
+
+void
+workload_take_stock(struct workload *w)
+{
+    workload_rest(w);
+    testbed_run(w->testbed, KEY_PAUSE);
+    w->ledger.written++; /* an audit says nothing about other times */
+    for (unsigned key = 0; key < LEDGER_KEYS; key++) {
+        key_call(w, &w->auditor, key, VERB_LOOK);
+        if (w->auditor.count == CALLER_DEPTH) {
+            workload_rest(w);
+        }
+    }
+    workload_rest(w);
+    w->ledger.written++;
 }
 
 void

@@ -47,6 +47,8 @@ void workload_fill(struct workload *w);
 void workload_rest(struct workload *w);
 /* Looks up the sessions and lists of a level through the gateway, while the workload rests. */
 void workload_audit(struct workload *w, enum level level, bool reads_first);
+/* Looks up all keys, so that the judge sees now which are lost. */
+void workload_take_stock(struct workload *w);
 /* Lets the clients run for a time. They idle in most of a long one, to save CPU time. */
 void workload_play(struct workload *w, usec_t time);
 /* Lets the clients idle for a time, or until all say "in sync" and a while has passed. */

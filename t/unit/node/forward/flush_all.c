@@ -318,3 +318,43 @@ Test(flush_all, first_node_that_is_called_refuses_the_held_removal_and_those_beh
         mesh_client(&m, 0, &client[0]);
     }
 }
+
+Test(flush_all, removal_behind_a_command_that_waits_does_not_outlast_the_isolation)
+{
+    for (size_t i = 0; i < sizeof removals / sizeof *removals; i++) {
+        char text[128];
+
+        put(2);
+        search_set(SEARCH_MINORITY, MEMBER_ALIVE);
+        m.mute[0][1] = true;
+        snprintf(text, sizeof text, "delete %s noreply\r\n%s", key[1], removals[i].text);
+        say(0, text);
+        cr_assert(got(0, ""));
+        search_set(SEARCH_DONE, MEMBER_ALIVE);
+        m.mute[0][1] = false;
+        pass(SEC);
+        cr_expect(got(0, removals[i].refusal), "%s", removals[i].text);
+        cr_expect(has(2), "%s", removals[i].text);
+        drive_fini(&client[0]);
+        mesh_client(&m, 0, &client[0]);
+    }
+}
+
+Test(flush_all, connection_that_has_waited_in_the_isolation_may_flush_afterwards)
+{
+    put(2);
+    search_set(SEARCH_MINORITY, MEMBER_ALIVE);
+    m.mute[0][1] = true;
+
+    char text[128];
+
+    snprintf(text, sizeof text, "delete %s noreply\r\nflush_all\r\n", key[1]);
+    say(0, text);
+    m.mute[0][1] = false;
+    pass(SEC);
+    cr_assert(got(0, removals[0].refusal));
+    search_set(SEARCH_DONE, MEMBER_ALIVE);
+    say(0, "flush_all\r\n");
+    cr_expect(got(0, "OK\r\n"));
+    cr_expect(!has(2));
+}
