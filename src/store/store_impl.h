@@ -557,6 +557,8 @@ standing_ages_others(const struct store_record *r)
 }
 /* Returns the `seen` word for the item of a record. */
 uint32_t standing_seen(const struct store_ctx *c, const struct store_record *r);
+/* The same for a value that replaces the value in t->raw, which may be unverified. */
+uint32_t standing_seen_over(const struct store_txn *t, const struct store_record *r);
 /* Gives t->raw the record's standing, if that ranks higher. */
 void standing_raise(struct store_txn *t, const struct store_record *r);
 /* Notes that an item of the class is evicted, and tells the keeper. */

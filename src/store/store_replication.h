@@ -113,7 +113,8 @@ enum store_merged {
 /*
  * Merges a record: the higher (version, touches) wins. Ties go to a tombstone, then win_sent, then
  * stale, then the greater XXH3 of the value. Commutative, associative and idempotent. Advances the
- * ctx's version clock past the record.
+ * ctx's version clock past the record. An item that its own version replaces keeps its age and its
+ * reads for eviction, or gets the record's if those rank higher.
  *
  * The store remembers evictions, expiries and deletes without a tombstone. For
  * config.tombstone_life an older record of such a key is STORE_PURGED, so older values never

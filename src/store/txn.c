@@ -322,15 +322,9 @@ txn_link(struct store_txn *t, struct item *it, uint32_t seen, const struct store
 bool
 store_link(struct store_txn *t, struct item *it, const struct store_record *r)
 {
-    const struct store *s = t->ctx->store;
-    bool keeps_rank = r->standing == STORE_SPARE && t->raw != NULL && !r->tombstone &&
-                      !meta_is_deletion(item_meta(t->raw)) && (item_reads(t->raw) & SEEN_FREQ_MASK);
+    bool replaces_value = t->raw != NULL && !r->tombstone && !meta_is_deletion(item_meta(t->raw));
 
-    /* A write does not make the copy of a hot key colder, nor hotter. */
-    return txn_link(t, it,
-                    keeps_rank ? item_age_seen(&s->age, t->raw, item_meta(t->raw)) & ~SEEN_FETCHED
-                               : standing_seen(t->ctx, r),
-                    r);
+    return txn_link(t, it, replaces_value ? standing_seen_over(t, r) : standing_seen(t->ctx, r), r);
 }
 
 void

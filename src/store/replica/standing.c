@@ -10,11 +10,16 @@
  * window. A record at all or quorum is new if it was so on its primary. On a node that does not
  * serve yet, these ages last only until store_date_resynced().
  *
+ * Invariant: a record never makes the stored item of its own version older, even if it replaces the
+ * item. The sender may know less: a stand-in relays the offers of a returning primary back as old.
+ *
  * Tested in t/unit/store/replica/standing.c.
  */
 #include "store/evict/evict_rank.h"
 #include "store/item_lock.h"
 #include "store/store_pools.h"
+
+#include <assert.h>
 
 #define PROVEN_READS 2u  /* a record with so many was probably within its sender's window */
 #define REPRIEVE_AGE 24u /* epochs; a younger copy that is kept counts as new */
@@ -146,6 +151,29 @@ standing_seen(const struct store_ctx *c, const struct store_record *r)
     return (r->is_bulk && !r->is_new ? item_age_stamp_before(a, bulk_age(c, r), c->sec)
                                      : item_age_stamp(a, c->sec)) |
            standing_reads(r->standing, r->frequency);
+}
+
+uint32_t
+standing_seen_over(const struct store_txn *t, const struct store_record *r)
+{
+    const struct store_ctx *c = t->ctx;
+    const struct item_age_clock *a = &c->store->age;
+    uint32_t meta = item_meta(t->raw), had = item_age_seen(a, t->raw, meta);
+
+    assert(!r->tombstone && !meta_is_deletion(meta));
+    /* A write does not make the copy of a hot key colder, nor hotter. */
+    if (r->standing == STORE_SPARE && (had & SEEN_FREQ_MASK) != 0) {
+        return had & ~SEEN_FETCHED;
+    }
+    uint32_t seen = standing_seen(c, r);
+
+    if (item_load_version(t->raw) != r->version) {
+        return seen;
+    }
+    uint32_t younger = item_age_of(a, had, c->sec) < item_age_of(a, seen, c->sec) ? had : seen;
+    uint32_t hotter = (had & SEEN_FREQ_MASK) > (seen & SEEN_FREQ_MASK) ? had : seen;
+
+    return (younger & ~SEEN_READS) | (hotter & SEEN_READS);
 }
 
 void

@@ -243,6 +243,60 @@ Test(standing, bulk_record_does_not_make_a_stored_item_older)
     cr_expect(eq(u32, hit.accessed, store_seconds(e.ctx)));
 }
 
+static void
+record_copy(void *to, const struct store_record *r)
+{
+    *(struct store_record *)to = *r;
+}
+
+/* Only the numbers and flags of the result are valid. */
+static struct store_record
+stored(struct slice key)
+{
+    struct store_record r = { 0 };
+
+    store_show(e.ctx, store_hash(key), STORE_VERIFIED | STORE_NO_VALUES, record_copy, &r);
+    cr_assert(ne(u64, r.version, 0));
+    return r;
+}
+
+Test(standing, unverified_item_keeps_its_rank_when_its_own_version_replaces_it)
+{
+    static const struct {
+        const char *why;
+        enum store_standing standing;
+        unsigned had_reads, sent_reads, reads;
+        bool was_new, is_sent_as_new, is_later, is_new;
+    } rows[] = {
+        { "the stand-in relays an offer back", STORE_WRITTEN, .was_new = true, .is_new = true },
+        { "a resync brings an own key", STORE_MOVED, .was_new = true, .is_new = true },
+        { "a resync brings a kept copy", STORE_KEPT, .was_new = true, .is_new = true },
+        { "the sender has seen fewer reads", STORE_MOVED, 3, 1, 3, .is_new = false },
+        { "the sender has seen more reads", STORE_KEPT, 1, 2, 2, .was_new = true, .is_new = true },
+        { "it is new at the sender", STORE_KEPT, .is_sent_as_new = true, .is_new = true },
+        { "it is old on both nodes", STORE_MOVED, .is_new = false },
+        { "another write has its own age", STORE_MOVED, .was_new = true, .is_later = true },
+        { "the primary has a spare copy's key", STORE_SPARE, .was_new = true, .is_new = false },
+    };
+
+    write_for_a_second("own", 1);
+    for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct store_record r = record(name("k", i), STORE_WRITTEN, rows[i].had_reads);
+
+        r.is_bulk = !rows[i].was_new;
+        cr_assert(eq(int, store_merge(e.ctx, &r), STORE_MERGED));
+        cr_assert(store_mark_unverified(e.ctx, r.key, store_hash(r.key), UINT64_MAX));
+        r.version += rows[i].is_later;
+        r.standing = (uint8_t)rows[i].standing;
+        r.frequency = (uint8_t)rows[i].sent_reads;
+        r.is_new = rows[i].is_sent_as_new;
+        r.is_bulk = true;
+        cr_assert(eq(int, store_merge(e.ctx, &r), STORE_MERGED));
+        cr_expect(eq(int, stored(r.key).is_new, rows[i].is_new), "%s", rows[i].why);
+        cr_expect(eq(uint, stored(r.key).frequency, rows[i].reads), "%s", rows[i].why);
+    }
+}
+
 static bool
 keeps_by_prefix(void *arg, struct slice key, uint64_t hash, bool is_evicted)
 {
