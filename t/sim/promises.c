@@ -167,6 +167,7 @@ kinds_run(struct totals *sum)
         { FAILURE_ZONE, 342, "the resync is slow" },
         { FAILURE_SITE, 340, "the resync is slow" },
         { FAILURES, 20402, "a returning node has the only record of a touch" },
+        { FAILURES, 7701316, "a returning node gets its own new record back" },
     };
 
     family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURE_DEVICE_DRAIN, sum);
@@ -274,7 +275,9 @@ options_parse(int argc, char **argv)
             continue;
         }
         if (!option_take(&o, name, value)) {
-            fprintf(stderr, "promises: unknown option or value: %s %s\n", name, value);
+            fprintf(stderr,
+                    "promises: unknown option or value: %s %s; see t/sim/judged/README.md\n", name,
+                    value);
             exit(2);
         }
         i++;
@@ -305,6 +308,7 @@ main(int argc, char **argv)
         family_begin(&o, o.seed);
         seed_run(&o, o.seed, sum);
         broken_print(sum);
+        printf("promises: the seed passes\n");
         return 0;
     }
     if (argc == 1) {

@@ -513,7 +513,7 @@ deletion_is_refused(struct client *d)
     if (isolation_judge_removal(v, d->was_isolated) != REMOVAL_IS_REFUSED) {
         return false;
     }
-    key_walk_fail(d, RPL_WALK_INCOMPLETE);
+    key_walk_fail(d, d->walk->action < WALK_APPLY ? RPL_FLUSH_UNREACHED : RPL_WALK_INCOMPLETE);
     d->closing |= d->was_isolated && !isolation_is_known(v); /* as after a flush */
     return true;
 }

@@ -52,6 +52,6 @@ breach_is_listed(const struct scenario *s, enum symptom symptom, enum level leve
 void
 breach_row_print(const struct breach_row *row, uint64_t seeds)
 {
-    printf("promises: broken in %4" PRIu64 " seeds by %s: %s\n", seeds,
-           row->kind != FAILURE_ANY ? scenario_word(row->kind) : "any", row->promise);
+    printf("promises: known to be broken, seen in %3" PRIu64 " seeds: \"%s\", in %s\n", seeds,
+           row->promise, row->kind != FAILURE_ANY ? scenario_word(row->kind) : "any episode");
 }

@@ -12,7 +12,7 @@
 enum symptom {
     SYMPTOM_FAILS,      /* a command gets an error, a late reply or none */
     SYMPTOM_MISSES,     /* a key misses during the episode */
-    SYMPTOM_LOSES,  /* the same, and it stays lost */
+    SYMPTOM_LOSES,      /* the same, and it stays lost */
     SYMPTOM_FREES_LOCK, /* ... at quorum, as a node that stopped later is forgotten or empty */
     SYMPTOM_SPLITS,     /* replies are as in a split: keys miss, and the sides differ */
     SYMPTOM_JOINS_LATE,

@@ -4,10 +4,10 @@
 #include "service.h"
 #include <stdlib.h>
 
-#define UNSENT      SECONDS(1)  /* "in sync" covers only writes that are older */
-#define TTL_BLUR    SECONDS(2)  /* expiry times are whole seconds of two clocks */
-#define TOUCH_BLUR  SECONDS(2)  /* so is the order of touches on two sides */
-#define MET         SECONDS(3) /* after their starts, the nodes have found each other */
+#define UNSENT      SECONDS(1)             /* "in sync" covers only writes that are older */
+#define TTL_BLUR    SECONDS(2)             /* expiry times are whole seconds of two clocks */
+#define TOUCH_BLUR  SECONDS(2)             /* so is the order of touches on two sides */
+#define MET         SECONDS(3)             /* after their starts, the nodes have found each other */
 #define RECLAIMED   (1100 * USEC_PER_MSEC) /* after a write, flash has made room for the next */
 #define NODE_WINDOW (SCENARIO_MEMORY / 10 * 4) /* bytes; doc/sizing.md */
 
@@ -392,7 +392,14 @@ may_be_out_of_reach(const struct judge *j, const struct call *write, const struc
            episode_find(j, loses_cold_keys, write->began - UNSENT, until) != NULL;
 }
 
-/* Returns a write whose key the call has to find; NULL if it may miss. */
+/* A short time to live counts as over at once. */
+static bool
+may_have_expired(const struct call *by, const struct call *c)
+{
+    return by->ttl > 0 && (by->ttl < 10 || by->began + SECONDS(by->ttl) - TTL_BLUR <= c->ended);
+}
+
+/* Returns a write that the call has to find; NULL if it may miss. */
 static const struct call *
 write_to_find(const struct judge *j, const struct call *c)
 {
@@ -408,8 +415,7 @@ write_to_find(const struct judge *j, const struct call *c)
         /* A change that finds no key deletes its copies. A set that fails deletes the key. */
         may_be_gone |= removes && ledger_is_open(w) && may_linger(j, w, write);
         if (write == NULL) {
-            may_be_gone |= w->verb == VERB_DELETE ||
-                           (w->ttl > 0 && w->ttl < 10 && may_have_run(w)) ||
+            may_be_gone |= w->verb == VERB_DELETE || (may_have_run(w) && may_have_expired(w, c)) ||
                            (w->outcome == OUTCOME_MISS && w->verb >= VERB_TOUCH &&
                             (w->verb != VERB_GAT || episode_of(j, j->splits, w) != NULL));
             write = is_store(w) && is_binding(j, w, c) ? w : NULL;

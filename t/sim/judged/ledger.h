@@ -121,6 +121,16 @@ ledger_is_near(unsigned key)
     return ledger_level(key) != LEVEL_QUORUM && (number == 3 || number >= 30);
 }
 
+/* True if the key is in a pool with refill, once the cluster has pools. */
+static inline bool
+ledger_has_refill(unsigned key)
+{
+    unsigned number = key % LEDGER_GROUP_KEYS;
+
+    return ledger_level(key) != LEVEL_QUORUM && ledger_group(key) <= GROUP_COUNTER &&
+           (number == 2 || number / 10 == 2);
+}
+
 /* True if it may or may not have taken effect, or may still do so. */
 static inline bool
 ledger_is_open(const struct call *c)

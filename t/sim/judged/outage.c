@@ -182,8 +182,8 @@ outage_play(struct workload *w, struct episode *e)
         e->lost_at = now_of(w);
         returns_play(w, e);
     }
-    e->together = w->testbed->machines.started_at > e->began ? w->testbed->machines.started_at
-                                                             : now_of(w);
+    e->together =
+        w->testbed->machines.started_at > e->began ? w->testbed->machines.started_at : now_of(w);
     if (e->gone != 0) {
         gone_replace(w, e);
     } else if (e->failure == FAILURE_FRESH_START) {

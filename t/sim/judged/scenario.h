@@ -105,11 +105,11 @@ struct episode {
     unsigned at_once;                               /* a turnover changes so many machines */
     bool starts_first;                              /* ... and starts the new ones first */
     usec_t span;
-    bool is_audited;   /* no values are written, and all sessions are looked up before and during */
-    bool flushes;      /* a client sends flush_all meanwhile */
-    bool forgets;      /* the operator sends forget for the victims that are gone */
+    bool is_audited; /* no values are written, and all sessions are looked up before and during */
+    bool flushes;    /* a client sends flush_all meanwhile */
+    bool forgets;    /* the operator sends forget for the victims that are gone */
     bool has_wrong_keys; /* the victim returns with them, until they are corrected */
-    bool is_unseeded;  /* the new node has no seeds, until the operator sends join */
+    bool is_unseeded;    /* the new node has no seeds, until the operator sends join */
     usec_t pace;       /* from the exit of one node to the stop of the next; 0: all stop together */
     usec_t start_pace; /* between their starts */
     unsigned changes;  /* before the failure, */
@@ -118,8 +118,8 @@ struct episode {
     unsigned replicas; /* the fewest that keys may have during the failure */
     usec_t began, ended;
     usec_t second;          /* of an outage: when the second node went down */
-    usec_t alone;    /* ... from when on some ran without others that return, */
-    usec_t together; /* ... and when the last of those started */
+    usec_t alone;           /* ... from when on some ran without others that return, */
+    usec_t together;        /* ... and when the last of those started */
     enum level loses_below; /* keys of lower levels may have lost their last copy, */
     usec_t lost_at;         /* ... if they were written by then */
     usec_t healed;          /* when all nodes said "in sync" again */

@@ -76,6 +76,9 @@ delay_judge(const struct judge *j, const struct call *c)
         c->ended - c->began - c->lag < STALL) {
         return NULL;
     }
+    if (c->verb <= VERB_GET && ledger_has_refill(c->key)) {
+        return NULL; /* it may have waited for the client that has missed first */
+    }
     /* Like any write, it waits for replicas that may lack memory. */
     if (c->verb == VERB_TOUCH && judge_level(j, c->key) != LEVEL_ONE &&
         c->began < e->began + DEMOTED) {

@@ -233,6 +233,7 @@ testbed_wipe(struct testbed *t, unsigned machines)
         if ((machines >> h->index & 1) == 0) {
             continue;
         }
+        t->wiped |= 1u << h->index;
         host_wipe(h);
         if (h->flash != NULL) {
             host_flash_free(h);

@@ -21,6 +21,7 @@ struct testbed {
     const char *options[TESTBED_OPTIONS_MAX]; /* of the gateway; a node adds its zone */
     const char *node_options[SCENARIO_MACHINES][1 + TESTBED_OPTIONS_MAX];
     char resync_rate[32], write_level[32], write_levels[64], pools[1024];
+    unsigned wiped;                      /* the machines that have lost their files */
     unsigned unseeded;                   /* the machines without join */
     usec_t spare_is_alone_until;         /* its readiness may be that of a cluster of one */
     unsigned replicas, placement, rules; /* what the nodes ask for; indices of testbed.c */

@@ -77,16 +77,17 @@ client_pick(struct workload *w, unsigned door)
     return &w->client[door + pick(w, WORKLOAD_CLIENTS) * w->doors];
 }
 
-/* A node without a data directory is a cluster of its own until it has found the others. */
+/* A node without its data directory is a cluster of its own until it has found the others. */
 static bool
 node_opens(const struct workload *w, const struct host *h)
 {
     bool is_new = h->index >= w->testbed->scenario->nodes && h->runs == 1;
+    bool has_files = h->has_disk && (w->testbed->wiped >> h->index & 1) == 0;
 
     if (is_new) {
         return w->is_open[h->index] || w->ready_at[h->index] > w->testbed->spare_is_alone_until;
     }
-    return h->is_up && (h->has_disk || !isolation_holds(atomic_load(&h->node->view)));
+    return h->is_up && (has_files || !isolation_holds(atomic_load(&h->node->view)));
 }
 
 static void

@@ -255,12 +255,9 @@ Test(flush_all, counter_of_a_fast_clock_is_flushed_although_it_changes_between_r
 
 /* -- an isolated node -------------------------------------------------------------------------- */
 
-static const struct {
-    const char *text, *refusal;
-} removals[] = {
-    { "flush_all\r\n", "SERVER_ERROR too few nodes can be reached; nothing was flushed\r\n" },
-    { "delete_prefix key\r\n", "SERVER_ERROR not every node has answered, repeat the command\r\n" },
-};
+#define REFUSED "SERVER_ERROR too few nodes can be reached; nothing was flushed\r\n"
+
+static const char *const removals[] = { "flush_all\r\n", "delete_prefix key\r\n" };
 
 /* Lets node 0 announce that, and know the others in that state. */
 static void
@@ -290,11 +287,11 @@ Test(flush_all, isolated_node_refuses_a_removal_at_once_and_never_runs_it)
         for (size_t i = 0; i < sizeof removals / sizeof *removals; i++) {
             put(1);
             search_set(rows[k].search, rows[k].others);
-            say(0, removals[i].text);
-            cr_expect(got(0, removals[i].refusal), "%s: %s", rows[k].why, removals[i].text);
+            say(0, removals[i]);
+            cr_expect(got(0, REFUSED), "%s: %s", rows[k].why, removals[i]);
             search_set(SEARCH_DONE, MEMBER_ALIVE);
             pass(SEC);
-            cr_expect(has(1), "%s: %s", rows[k].why, removals[i].text);
+            cr_expect(has(1), "%s: %s", rows[k].why, removals[i]);
         }
     }
 }
@@ -306,14 +303,14 @@ Test(flush_all, first_node_that_is_called_refuses_the_held_removal_and_those_beh
 
         put(1);
         search_set(SEARCH_MAJORITY, MEMBER_LEFT);
-        snprintf(text, sizeof text, "%s%s", removals[i].text, removals[i].text);
+        snprintf(text, sizeof text, "%s%s", removals[i], removals[i]);
         say(0, text);
         pass(SEC);
         cr_expect(got(0, ""), "it may be a new cluster");
         search_set(SEARCH_DONE, MEMBER_ALIVE);
         pass(SEC);
-        cr_expect(got(0, removals[i].refusal), "%s", removals[i].text);
-        cr_expect(has(1), "%s", removals[i].text);
+        cr_expect(got(0, REFUSED), "%s", removals[i]);
+        cr_expect(has(1), "%s", removals[i]);
         drive_fini(&client[0]);
         mesh_client(&m, 0, &client[0]);
     }
@@ -327,14 +324,14 @@ Test(flush_all, removal_behind_a_command_that_waits_does_not_outlast_the_isolati
         put(2);
         search_set(SEARCH_MINORITY, MEMBER_ALIVE);
         m.mute[0][1] = true;
-        snprintf(text, sizeof text, "delete %s noreply\r\n%s", key[1], removals[i].text);
+        snprintf(text, sizeof text, "delete %s noreply\r\n%s", key[1], removals[i]);
         say(0, text);
         cr_assert(got(0, ""));
         search_set(SEARCH_DONE, MEMBER_ALIVE);
         m.mute[0][1] = false;
         pass(SEC);
-        cr_expect(got(0, removals[i].refusal), "%s", removals[i].text);
-        cr_expect(has(2), "%s", removals[i].text);
+        cr_expect(got(0, REFUSED), "%s", removals[i]);
+        cr_expect(has(2), "%s", removals[i]);
         drive_fini(&client[0]);
         mesh_client(&m, 0, &client[0]);
     }
@@ -352,7 +349,7 @@ Test(flush_all, connection_that_has_waited_in_the_isolation_may_flush_afterwards
     say(0, text);
     m.mute[0][1] = false;
     pass(SEC);
-    cr_assert(got(0, removals[0].refusal));
+    cr_assert(got(0, REFUSED));
     search_set(SEARCH_DONE, MEMBER_ALIVE);
     say(0, "flush_all\r\n");
     cr_expect(got(0, "OK\r\n"));
