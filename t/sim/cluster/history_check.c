@@ -65,8 +65,8 @@ event_has_yielded(const struct history *h, const struct key_event *e)
     return false;
 }
 
-static bool
-write_has_yielded(const struct history *h, const struct operation *w)
+bool
+history_check_has_yielded(const struct history *h, const struct operation *w)
 {
     const struct key_log *l = &h->key[w->key].log;
 
@@ -84,7 +84,7 @@ write_has_yielded(const struct history *h, const struct operation *w)
 bool
 history_check_was_lone(const struct history *h, const struct operation *o)
 {
-    if (o->key < h->keys && write_has_yielded(h, o)) {
+    if (o->key < h->keys && history_check_has_yielded(h, o)) {
         return true;
     }
     for (unsigned i = 0; i < h->sides.hosts; i++) {

@@ -24,6 +24,8 @@
 void history_check(struct history *h, bool is_strict);
 /* Prints the history of a key to stderr. */
 void history_check_print(const struct history *h, unsigned key);
+/* True if the write ran on an isolated node, and has given way to the cluster since. */
+bool history_check_has_yielded(const struct history *h, const struct operation *w);
 /* True if the operation ran on a node that had never met another, or on an isolated one that has
  * joined a cluster since. Such a node forgets its flushes and removals, and the values of the
  * cluster replace its own (store/replica/lone_life.c). */

@@ -302,25 +302,42 @@ op_version(const struct history *h, const struct operation *o)
     return version;
 }
 
-/* True if another node has had such an event, and o is a lone node's write. Versions do not order
- * that: it yields to any record of the cluster (store/replica/lone_life.c). */
+/* True if another node has had such an event for the key of o, at `until` or earlier. */
 static bool
-op_yields_to(const struct history *h, const struct operation *o, enum key_event_kind kind)
+key_has_event_elsewhere(const struct history *h, const struct operation *o,
+                        enum key_event_kind kind, usec_t until)
 {
     const struct key_log *l = &h->key[o->key].log;
 
     for (const struct key_event *e = l->event; e < l->event + l->count; e++) {
-        if (e->kind == kind && e->host != o->host && history_check_was_lone(h, o)) {
+        if (e->kind == kind && e->host != o->host && e->at <= until) {
             return true;
         }
     }
     return false;
 }
 
+/* True if o is a lone node's write, and another node has a tombstone of a write that missed.
+ * Versions do not order o: it yields to any record of the cluster (store/replica/lone_life.c). */
+static bool
+op_yields_to_cleared(const struct history *h, const struct operation *o)
+{
+    return key_has_event_elsewhere(h, o, KEY_CLEARED, HISTORY_NEVER) &&
+           history_check_was_lone(h, o);
+}
+
+/* True if o is an isolated node's write that has given way to the cluster, and another node has
+ * evicted the key before the read r. */
+static bool
+op_yields_to_evicted(const struct history *h, const struct operation *o, const struct operation *r)
+{
+    return key_has_event_elsewhere(h, o, KEY_EVICTED, r->began) && history_check_has_yielded(h, o);
+}
+
 /* True if a write with a higher version than o is gone, and has taken the value of o along. It was
  * evicted, on another side even before o; or it was lost, and an invalidation stands for it. */
 static bool
-op_is_outdated(const struct history *h, const struct operation *o)
+op_is_outdated(const struct history *h, const struct operation *o, const struct operation *r)
 {
     const struct key_log *l = &h->key[o->key].log;
     uint64_t version = op_version(h, o);
@@ -334,11 +351,11 @@ op_is_outdated(const struct history *h, const struct operation *o)
             return true;
         }
     }
-    return exempts(EXEMPT_LAST_CLEARED, key_log_has(l, KEY_CLEARED, version + 1) ||
-                                            op_yields_to(h, o, KEY_CLEARED)) ||
+    return exempts(EXEMPT_LAST_CLEARED,
+                   key_log_has(l, KEY_CLEARED, version + 1) || op_yields_to_cleared(h, o)) ||
            exempts(EXEMPT_LAST_INVALIDATED, key_log_has(l, KEY_INVALIDATED, version + 1)) ||
            exempts(EXEMPT_LAST_NEWER_EVICTED, key_log_was_evicted(l, version + 1, 0, o->began) ||
-                                                  op_yields_to(h, o, KEY_EVICTED));
+                                                  op_yields_to_evicted(h, o, r));
 }
 
 /* True if the node gave up its place after o, to resync and offer its records. */
@@ -459,7 +476,7 @@ read_lacks(const struct history *h, const struct operation *r)
         const struct operation *o = &h->op[i];
 
         if (op_changed(o) && o->kind != REQ_DELETE && !op_may_be_removed(h, o) &&
-            !exempts(EXEMPT_LAST_GONE, op_is_gone(h, o, r)) && !op_is_outdated(h, o) &&
+            !exempts(EXEMPT_LAST_GONE, op_is_gone(h, o, r)) && !op_is_outdated(h, o, r) &&
             !op_is_in_doubt(h, o) && !exempts(EXEMPT_LAST_UNSURE, retry_has_deleted(h, o)) &&
             !exempts(EXEMPT_LAST_EVICTED,
                      key_log_was_evicted(&h->key[r->key].log, o->version, o->began, r->ended))) {
