@@ -1,4 +1,5 @@
 #include "script.h"
+#include "../cluster/exemptions.h"
 #include "clients.h"
 #include "cluster/view.h"
 #include "node/stats/sync_verdict.h"
@@ -232,20 +233,29 @@ sync_await(usec_t past)
     }
 }
 
-/* New and empty nodes wait for a member that has died while they were joining; see AWAITS_HOST in
- * t/sim/broken_promises.def and seed 103000110. */
 static bool
-region_serves(struct region *r)
+region_runs(struct region *r)
 {
-    bool serves = false;
+    EACH_MACHINE (m, r) {
+        if (m->host.running) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* New and empty nodes wait for a member that has died while they were joining (seed 103000110).
+ * That breaks a promise. This function compiles only while t/sim/broken_promises.def lists it. */
+static bool
+region_awaits_host(struct region *r)
+{
+    _Static_assert(EXEMPT_AWAITS_HOST < EXEMPTIONS, "remove this function together with that row");
+    bool awaits = false;
 
     EACH_MACHINE (m, r) {
-        if (m->host.running && !m->host.has_served) {
-            return false;
-        }
-        serves |= m->host.running;
+        awaits |= m->host.running && !m->host.has_served;
     }
-    return serves;
+    return awaits;
 }
 
 static void
@@ -266,8 +276,9 @@ regions_settle(bool keeps_dead)
 {
     EACH_REGION (r) {
         enum fault fault = troubles[r->index].fault;
+        bool is_dead = fault == FAULT_CRASH || fault == FAULT_POWER;
 
-        if (!keeps_dead || !region_serves(r) || (fault != FAULT_CRASH && fault != FAULT_POWER)) {
+        if (!keeps_dead || !is_dead || !region_runs(r) || region_awaits_host(r)) {
             fault_end(r);
         }
     }
