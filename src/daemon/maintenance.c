@@ -13,6 +13,7 @@
 #include "node/stats/history.h"
 #include "node/stats/watch.h"
 #include "node/wal/wal_buffer.h"
+#include "node/wal/wal_upkeep.h"
 #include "store/store.h"
 #include "store/store_admin.h"
 #include "store/store_replication.h"
@@ -157,7 +158,7 @@ maintenance_step(struct maintenance *u)
         u->clients_at = u->now + SLEEP_MAX / 2;
         client_load_report(n, u->now);
     }
-    wal_buffer_put_region_marks(n, u->now);
+    wal_upkeep_put_region_marks(n, u->now);
     history_sample(n, clock_now(), clock_wall());
     maintenance_publish(u, u->ctx);
     return sleep < SLEEP_MIN ? SLEEP_MIN

@@ -33,6 +33,7 @@
 #include "node/stats/stats_prefix.h"
 #include "node/stats/watch.h"
 #include "node/wal/wal_buffer.h"
+#include "node/wal/wal_upkeep.h"
 #include "node/wal/wal_wait.h"
 #include "store/store.h"
 
@@ -117,7 +118,7 @@ worker_new(struct node *n, unsigned index)
     w->edits_batches = w->limits_requests || w->key_prefix.len > 0;
     w->replicates = n->wal != NULL;
     w->admits = w->replicates || w->flash != NULL;
-    (void)wal_buffer_turn_end(w); /* makes the store start recording evictions */
+    (void)wal_upkeep_turn_end(w); /* makes the store start recording evictions */
     metric_add(&w->metrics, M_READ_BUFS, 1);
     metric_add(&w->metrics, M_READ_BUF_BYTES, WORKER_RX_BYTES);
     return w;

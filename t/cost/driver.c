@@ -18,6 +18,7 @@
 #include "drive.h"
 #include "node/session/worker_turn.h"
 #include "node/wal/wal_buffer.h"
+#include "node/wal/wal_upkeep.h"
 #include <gnu/libc-version.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -574,7 +575,7 @@ play_turn(struct drive_node *n, struct session *s, struct slice in, struct buf *
         send_all(s, got);
         parked = session_park(s);
         if (n->worker->node->wal) {
-            (void)wal_buffer_turn_end(n->worker);
+            (void)wal_upkeep_turn_end(n->worker);
         }
         latency_turn(n->worker, TURN);
     }

@@ -32,7 +32,7 @@
 #include "node/stats/slow_commands.h"
 #include "node/stats/own_findings.h"
 #include "node/stats/watch.h"
-#include "node/wal/wal_buffer.h"
+#include "node/wal/wal_upkeep.h"
 #include "store/store.h"
 #include "store/store_admin.h"
 #include "types/tracepoints.h"
@@ -317,7 +317,7 @@ thread_turn_end(void *arg)
     if (t->worker->flash != NULL) {
         thread_drive_flash(t);
     }
-    if (wal_buffer_turn_end(t->worker)) { /* after all steps that may write */
+    if (wal_upkeep_turn_end(t->worker)) { /* after all steps that may write */
         t->all->config.wal(t->all->config.arg);
     }
     t->worker->wakes |= (uint64_t)(t->clients.held != NULL) << t->worker->index;

@@ -19,9 +19,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-struct node;
 struct wal_buffer;
-struct worker;
 
 struct wal_buffer_config {
     struct store *store;
@@ -69,11 +67,6 @@ void wal_buffer_put_flush(struct wal_buffer *j, unsigned queue);
 bool wal_buffer_is_urgent(const struct wal_buffer *j, unsigned queue);
 /* Sets whether sessions of this worker are waiting: see wal_buffer_take_awaited(). */
 void wal_buffer_await(struct wal_buffer *j, unsigned queue, bool waits);
-
-/* Logs the evictions of a loop iteration. Returns true if there is a writer to wake. */
-bool wal_buffer_turn_end(struct worker *w);
-/* Logs the marks of the regions if they are due, and the node has a log. The maintenance thread. */
-void wal_buffer_put_region_marks(struct node *n, usec_t now);
 
 /* Returns the total bytes appended. They are durable once wal_buffer_is_synced() is true for
  * this position. Any thread. */

@@ -8,6 +8,7 @@
 #include "host_threads.h"
 #include "node/session/session.h"
 #include "node/wal/wal_buffer.h"
+#include "node/wal/wal_upkeep.h"
 #include "sim_conn.h"
 
 #include <stdlib.h>
@@ -209,7 +210,7 @@ host_log_receive(struct loop *l)
 void
 host_log_submit(struct loop *l)
 {
-    if (wal_buffer_turn_end(l->worker)) {
+    if (wal_upkeep_turn_end(l->worker)) {
         persist_wake(l->host->log->persist);
     }
 }
@@ -218,7 +219,7 @@ void
 host_log_maintain(struct host *h)
 {
     if (h->has_log) {
-        wal_buffer_put_region_marks(h->node, host_now(h));
+        wal_upkeep_put_region_marks(h->node, host_now(h));
         wal_buffer_put_evicted(h->node->wal, h->worker_count, h->upkeep_ctx);
     }
 }

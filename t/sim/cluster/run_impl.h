@@ -2,7 +2,7 @@
  * run_impl.h - declares the state that the files of a run share.
  *
  * run.c drives the run. It uses fault_inject.c, key_rotation.c, convergence.c, inventory.c,
- * sync_check.c, key_probes.c, node_probes.c and mutants.c.
+ * split_watch.c, sync_check.c, key_probes.c, node_probes.c and mutants.c.
  */
 #pragma once
 #include "run.h"
@@ -77,6 +77,10 @@ void run_gateways_fini(struct run *r);
 
 /* -- convergence.c ----------------------------------------------------------------------------- */
 
+/* Returns NULL if the host is not running. */
+const struct view *run_view(const struct run *r, unsigned host);
+/* True if the view has the host as a member that is not dead. */
+bool run_sees_host(const struct view *v, unsigned host);
 /* host_ops callback: a node's ring changed. */
 void run_on_ring(void *arg, struct host *h);
 /* Records when nodes start or stop disagreeing on the ring, or it changes. */
@@ -89,6 +93,11 @@ bool run_is_cut(const struct run *r, unsigned a, unsigned b);
 void run_settle(struct run *r, usec_t most, const char *when);
 /* Checks that all replicas of each key are equal after convergence. */
 void run_compare(struct run *r);
+
+/* -- split_watch.c ----------------------------------------------------------------------------- */
+
+/* Adds to the history which serving nodes are apart now, and which keys have no serving owner. */
+void run_look_for_splits(struct run *r);
 
 /* -- inventory.c ------------------------------------------------------------------------------- */
 

@@ -7,6 +7,7 @@
 #include "node/session/worker_turn.h"
 #include "node/stats/watch.h"
 #include "node/wal/wal_buffer.h"
+#include "node/wal/wal_upkeep.h"
 #include "node/wal/wal_wait.h"
 #include "persist_sim.h"
 #include <inttypes.h>
@@ -455,7 +456,7 @@ turn_end(struct persist_sim *v, unsigned worker)
     while ((s = session_next_woken(w)) != NULL) {
         user_drive(v, session_driver(s));
     }
-    if (wal_buffer_turn_end(w) && v->writer.next > v->now) {
+    if (wal_upkeep_turn_end(w) && v->writer.next > v->now) {
         v->writer.next = v->now + persist_sim_pick(v, 500);
     }
 }

@@ -11,6 +11,7 @@
 #include "node/session/worker_turn.h"
 #include "node/wal/record_convert.h"
 #include "node/wal/wal_buffer.h"
+#include "node/wal/wal_upkeep.h"
 #include "proto/block.h"
 #include "store/store_replication.h"
 #include <criterion/new/assert.h>
@@ -105,7 +106,7 @@ copy_follow(struct copy *c)
     struct store_ctx *ctx = c->of->worker->ctx;
     struct buf payload = { 0 };
 
-    (void)wal_buffer_turn_end(c->of->worker);
+    (void)wal_upkeep_turn_end(c->of->worker);
     c->e.now = c->of->now;
     store_turn(c->e.ctx, c->e.now);
     while (c->at < wal_buffer_position(j, 0)) {

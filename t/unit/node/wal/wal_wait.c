@@ -10,6 +10,7 @@
 #include "udp_client.h"
 #include "node/session/session.h"
 #include "node/wal/wal_buffer.h"
+#include "node/wal/wal_upkeep.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
@@ -264,11 +265,11 @@ Test(wal_wait, long_pipeline_waits_and_loses_nothing)
 
     begin(true);
     client(&d);
-    cr_expect(eq(int, wal_buffer_turn_end(n.worker), 0));
+    cr_expect(eq(int, wal_upkeep_turn_end(n.worker), 0));
     for (unsigned i = 0; i < 1000; i++) {
         said += drive_turn(&d, line, sizeof line - 1, DRIVE_ALL, DRIVE_ALL) > 0;
     }
-    cr_expect(wal_buffer_turn_end(n.worker), "the writer is to be woken");
+    cr_expect(wal_upkeep_turn_end(n.worker), "the writer is to be woken");
     cr_expect(said > 10 && said < 1000, "%u", said);
     for (unsigned i = 0; i < 1000; i++) {
         (void)sync_all();
@@ -276,7 +277,7 @@ Test(wal_wait, long_pipeline_waits_and_loses_nothing)
     }
     while (sync_all() > 0) {
     }
-    cr_expect(wal_buffer_take_awaited(n.node->wal, 0) && !wal_buffer_turn_end(n.worker));
+    cr_expect(wal_buffer_take_awaited(n.node->wal, 0) && !wal_upkeep_turn_end(n.worker));
     heard = (unsigned)(d.got.len / strlen("STORED\r\n"));
     cr_expect(said > 900);
     cr_expect(eq(u32, heard, said));
