@@ -13,7 +13,7 @@
 #define CALLED_ROUNDS    3  /* in which the members call a seed that has restarted */
 #define OLD_CALL_ROUNDS  28 /* the same for members before 0.5.0, which call every 5 to 15 s */
 #define SEEDS_AT_ONCE    3  /* SWIM calls that many new seeds itself */
-#define SWEEP_AFTER      (200 * USEC_PER_MSEC) /* before a node without an answer founds a cluster */
+#define SWEEP_AFTER      (200 * USEC_PER_MSEC) /* before it would found a cluster */
 
 static uint64_t
 join_hash(const struct membership *c)

@@ -74,7 +74,7 @@ availability_allows_error(const struct judge *j, const struct episode *e, const 
         return time_of(c) < e->began + SERVES;
     }
     if (scenario_is_pause(e->failure)) {
-        /* It waits as in TCP, whose pauses between two retransmissions double. */
+        /* It waits as in TCP, which doubles the pause between two retransmissions. */
         return c->outcome < OUTCOME_ERROR && time_of(c) < e->began + 2 * e->span;
     }
     return turnover_allows_error(j, e, c);

@@ -157,7 +157,7 @@ gone_replace(struct workload *w, struct episode *e)
     workload_await_ready(w, e->newcomers, may_join_at);
 }
 
-/* Returns the lowest level whose acknowledged writes all have to outlast the episode. */
+/* Returns the lowest level at which all acknowledged writes have to outlast the episode. */
 static enum level
 level_that_stays(const struct scenario *s, const struct episode *e)
 {

@@ -13,14 +13,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define SCENARIO_FAMILY            20u /* seeds in a row that share a cluster, and its filling */
-#define SCENARIO_SPARES_END        13u /* the addresses from here on are seeds that are gone */
-#define SCENARIO_MACHINES          18u /* without the gateway's */
-#define SCENARIO_GATEWAY           SCENARIO_MACHINES
-#define SCENARIO_EPISODES_MAX      7u
-#define SCENARIO_MEMORY            (3u << 20) /* bytes of each node of a full cluster */
-#define SCENARIO_FLASH             (4u << 20)
-#define SCENARIO_ROOMY_MEMORY      (8u << 20) /* ... and of the other clusters, which have no flash */
+#define SCENARIO_FAMILY       20u /* seeds in a row that share a cluster, and its filling */
+#define SCENARIO_SPARES_END   13u /* the addresses from here on are seeds that are gone */
+#define SCENARIO_MACHINES     18u /* without the gateway's */
+#define SCENARIO_GATEWAY      SCENARIO_MACHINES
+#define SCENARIO_EPISODES_MAX 7u
+#define SCENARIO_MEMORY       (3u << 20) /* bytes of each node of a full cluster */
+#define SCENARIO_FLASH        (4u << 20)
+#define SCENARIO_ROOMY_MEMORY (8u << 20) /* ... and of the other clusters, which have no flash */
+
 #define SCENARIO_REMOVE_DEAD_AFTER (60 * USEC_PER_SEC) /* in clusters without quorum keys */
 
 enum failure {
