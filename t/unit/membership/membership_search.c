@@ -46,7 +46,7 @@ Test(membership_search, nodes_stay_isolated_until_most_of_their_seeds_run)
     cr_expect(is_isolated(0) && is_isolated(1));
     start_with_seeds(2, 0, 5);
     pass(3 * SEC);
-    cr_expect(!is_isolated(0) && !is_isolated(1) && !is_isolated(2));
+    cr_expect(not(is_isolated(0) || is_isolated(1) || is_isolated(2)));
 }
 
 Test(membership_search, node_without_join_waits_three_seconds_for_calls)
@@ -57,7 +57,7 @@ Test(membership_search, node_without_join_waits_three_seconds_for_calls)
     pass(3 * SEC);
     cr_expect(is_isolated(0));
     pass(SEC);
-    cr_expect(!is_isolated(0));
+    cr_expect(not(is_isolated(0)));
 }
 
 Test(membership_search, members_call_their_sole_seed_before_it_takes_itself_for_a_cluster)
