@@ -188,7 +188,7 @@ membership_anti_entropy_on_progress(struct membership *c, const struct membershi
     }
     if (work->gap != 0) {
         bool has_missed = (work->gap & GAP_MISSED) != 0;
-        enum membership_reason reason = work->gap == GAP_EVICTED        ? REASON_EVICTED
+        enum membership_reason reason = (work->gap & GAP_EVICTED) != 0  ? REASON_EVICTED
                                         : membership_barrier_is_open(c) ? REASON_GAP_IN_BARRIER
                                         : has_missed                    ? REASON_MISSED_WRITES
                                                                         : REASON_OTHER_LACKS;

@@ -2,6 +2,7 @@
  * gaps.c - stages the cases in which a worker reports missed writes or missing copies.
  */
 #include "scenarios.h"
+#include "store/store_admin.h"
 #include <string.h>
 
 #define LONG_BYTES (PEER_INLINE_MAX + 1) /* such a value is not resent after peer_timeout */
@@ -81,6 +82,36 @@ full_node_fetches_evicted_copies_again(struct stage *s)
     stage_await_sync(s);
     for (unsigned i = 0; i < FULL_KEYS; i++) {
         const char *value = stage_stored(s, stage_primary(s, 0, key[i]), key[i]);
+
+        if (value != NULL) {
+            stage_expect_copies(s, key[i], value);
+        }
+    }
+}
+
+/* A node returns, and has no room for all the keys that it takes back. Its own comparison cannot
+ * bring them, and the other node has had no report of their eviction. */
+static void
+keys_evicted_before_takeover_do_not_outlive_their_primary(struct stage *s)
+{
+    const char *key[FULL_KEYS * 3 / 2];
+    const unsigned count = sizeof key / sizeof key[0];
+
+    stage_start(s, 2, "replicas=2 write_level=all write_levels=");
+    stage_need(s, store_set_limit(s->host[0].node->store, 3 * FULL_KEYS * FULL_BYTES), "more room");
+    for (unsigned i = 0; i < count; i++) {
+        key[i] = stage_key(s, 0, "", "1");
+    }
+    host_stop(&s->host[1], true);
+    STAGE_UNTIL(s, !stage_member(s, 0, 1)->serving);
+    for (unsigned i = 0; i < count; i++) {
+        stage_write(s, 0, key[i], value_of('v', FULL_BYTES));
+    }
+    host_stop(&s->host[1], false);
+    stage_await_sync(s);
+    stage_run(s, USEC_PER_SEC); /* for the reports of evictions */
+    for (unsigned i = 0; i < count; i++) {
+        const char *value = stage_stored(s, 0, key[i]);
 
         if (value != NULL) {
             stage_expect_copies(s, key[i], value);
@@ -192,6 +223,7 @@ write_missed_before_takeover_reaches_new_primary(struct stage *s)
 const struct scenario gap_scenarios[] = {
     { RULE_MISSED_WRITES, replica_fetches_missed_write },
     { RULE_EVICTED, full_node_fetches_evicted_copies_again },
+    { RULE_EVICTED, keys_evicted_before_takeover_do_not_outlive_their_primary },
     { RULE_OTHER_LACKS, write_missed_in_barrier_reaches_new_primary },
     { RULE_GAP_IN_BARRIER, write_missed_in_barrier_reaches_new_primary },
     { RULE_UNCOPIED_PRIMARY, write_missed_before_takeover_reaches_new_primary },

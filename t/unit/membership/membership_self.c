@@ -144,6 +144,21 @@ Test(membership_self, node_with_missed_updates_counts_as_absent_until_it_has_com
     cr_expect(not(world.node[1].view->has_missed));
 }
 
+Test(membership_self, eviction_before_takeover_makes_all_compare_beside_any_other_gap)
+{
+    cluster_with_copies(3);
+    for (uint8_t other = 0; other <= (GAP_MISSED | GAP_COMPARE); other++) {
+        struct membership_progress gap = { .gap = GAP_EVICTED | other };
+        uint64_t round = world.node[1].view->compare_round;
+        struct membership_out out;
+
+        membership_report_progress(world.node[1].control, &gap, world.now, &out);
+        obey(1, &out);
+        pass(SEC);
+        cr_expect(world.node[1].view->compare_round > round, "beside gap %u", other);
+    }
+}
+
 /* Node 3 is in the current ring only, and node 4 in the next one only. */
 Test(membership_self, resync_starts_anew_if_only_the_current_ring_gives_it_more_keys)
 {

@@ -15,6 +15,10 @@
  * A copy that stays counts as young again, so that one of the node's own keys goes instead. A node
  * that does not serve has none, and would end up evicting new copies. So it evicts by rank alone.
  *
+ * Invariant: a key that a node has evicted before its takeover ends up on all its replicas or on
+ * none. The node may be that key's primary by then, and has reported no eviction. A comparison
+ * never brings a node its own keys, so all nodes compare, and the replicas offer them.
+ *
  * Tested in t/unit/node/replication/copies/full_cluster.c.
  */
 #pragma once
@@ -44,8 +48,8 @@ void copy_keep_follow_pools(struct node *n, const struct view *v);
 /* True if this node is the key's primary in that view, or has none. Any thread. */
 bool copy_keep_is_primary(void *node, struct slice key);
 /* Asks for a further resync if the node has evicted copies before it served. Outdated records may
- * have had their room, so it tries once before its takeover. Afterwards it can make room itself.
- * is_copied: its resync has just ended. For the first worker, in each tick. */
+ * have had their room, so it tries once before its takeover. Afterwards it can make room itself,
+ * and all nodes compare. is_copied: its resync has just ended. The first worker, in each tick. */
 void copy_keep_review(const struct worker *w, bool is_copied);
 /* Takes up to max questions, and returns their number. Any thread. */
 unsigned copy_keep_take(struct copy_keep *q, struct copy_keep_question *ret, unsigned max);
