@@ -105,11 +105,17 @@ enum store_stub {
     STORE_STUB_SPARE, /* see STORE_SPARE */
     STORE_STUB_COLD,
     STORE_STUB_READ,    /* twice or more, and at least once since its value was written */
-    STORE_STUB_RENEWED, /* a touch or a resync has put it into the window of eviction */
+    STORE_STUB_RENEWED, /* in the window of eviction, by a touch or beside replicated records */
     STORE_STUB_NEWEST,  /* the same, and it is in the first quarter of that window */
 };
 
-/* Looks up the stub for record->place, and gives the record its expiry time. */
+/*
+ * Looks up the stub for record->place, and gives the record its expiry time.
+ *
+ * Invariant: records that age no item, such as those of a resync, do not end an item's window by
+ * filling the file.  A stub that shares the window with them is at least STORE_STUB_RENEWED at
+ * every write level, unless it is spare.
+ */
 enum store_stub store_stub_find(struct store_ctx *c, struct store_record *record);
 
 enum store_eviction { STORE_EVICTION_ABSENT, STORE_EVICTION_DONE, STORE_EVICTION_KEPT };

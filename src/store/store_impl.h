@@ -262,6 +262,7 @@ struct store {
     _Atomic uint8_t growing_class; /* has lately taken a page from a cheaper class; 0: none */
     _Atomic uint32_t bulk_steps;   /* of half an epoch's bytes, of evict_rank_note_bulk() */
     _Atomic uint32_t epoch_steps;  /* bulk_steps at the start of this epoch */
+    _Atomic uint32_t bulk_until;   /* epoch in which the last such bytes leave the window */
     _Atomic uint32_t full_until;   /* epoch: standing.c */
     _Atomic float victim_worth;    /* typical of the last victims that were not spare */
     _Atomic bool has_lost;         /* an item for lack of memory, ever */

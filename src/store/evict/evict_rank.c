@@ -374,7 +374,11 @@ evict_rank_note_bulk(struct store_ctx *c, uint32_t bytes)
 {
     struct store *s = c->store;
     uint64_t step = atomic_load_explicit(&s->slab.limit, memory_order_relaxed) / ITEM_AGE_TURNOVER;
+    uint32_t until = item_age_epoch(&s->age) + evict_rank_window(s) + 1;
 
+    if (atomic_load_explicit(&s->bulk_until, memory_order_relaxed) != until) {
+        atomic_store_explicit(&s->bulk_until, until, memory_order_relaxed);
+    }
     c->bulk_written += bytes;
     if (c->bulk_written > step / 2) {
         c->bulk_written = 0;

@@ -129,6 +129,16 @@ void evict_rank_flush(struct store_ctx *c);
 /* Notes bytes that wake the compressor, and do not age other items. */
 void evict_rank_note_bulk(struct store_ctx *c, uint32_t bytes);
 
+/* True if such bytes have arrived within the window.  They can fill a flash file of any size before
+ * an item leaves the window, so a place in the oldest region does not show that the item is old. */
+static inline bool
+evict_rank_window_has_bulk(const struct store *s)
+{
+    uint32_t until = atomic_load_explicit(&s->bulk_until, memory_order_relaxed);
+
+    return until - item_age_epoch(&s->age) - 1 <= evict_rank_window(s);
+}
+
 /* Notes that items take so many bytes more. */
 static inline void
 evict_rank_note_growth(struct store_ctx *c, uint32_t bytes)

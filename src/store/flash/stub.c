@@ -388,7 +388,8 @@ store_stub_find(struct store_ctx *c, struct store_record *record)
         if (seen_is_spare(seen)) {
             ret = STORE_STUB_SPARE;
         } else if (age <= evict_rank_window(s) &&
-                   (x.touches != 0 || atomic_load(&s->keeps) != NULL)) {
+                   (x.touches != 0 || atomic_load(&s->keeps) != NULL ||
+                    evict_rank_window_has_bulk(s))) {
             ret = age <= evict_rank_window(s) / 4 ? STORE_STUB_NEWEST : STORE_STUB_RENEWED;
         }
     }

@@ -266,6 +266,46 @@ Test(flash_writer, touched_values_outlast_old_copies_that_use_up_the_rewrites)
     cr_expect_gt(metric(M_FLASH_OBJECTS_EVICTED), 2000);
 }
 
+/* Merges records that age no other item, as a resync does. */
+static void
+bulk_merge(uint32_t count)
+{
+    static const char value[LEN];
+    char key[32];
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct store_record record = {
+            .key = slice_of(key, (size_t)snprintf(key, sizeof key, "bulk:%u", i)),
+            .value = slice_of(value, LEN),
+            .version = store_version_at(n.node->store, n.now),
+            .is_bulk = true,
+        };
+
+        flash_rig_pass(&r, 100);
+        if (store_room(n.node->store, LEN) == STORE_ROOM_NONE) {
+            atomic_store(&n.node->flash->demand, LEN);
+            flash_rig_settle(&r);
+        }
+        (void)store_merge(n.worker->ctx, &record);
+    }
+}
+
+Test(flash_writer, new_values_outlast_a_resync_that_fills_the_file)
+{
+    begin(16 * MB, NULL, NULL);
+    flash_rig_put(&r, 0, 50, LEN);
+    for (uint32_t k = 0; k < 50; k++) {
+        flash_rig_move(&r, flash_rig_key(&r, k));
+    }
+    bulk_merge(6000);
+    cr_expect_gt(metric(M_FLASH_OBJECTS_EVICTED), 2000);
+    cr_expect_eq(flash_rig_count(&r, 0, 50), 50);
+
+    /* Writes of clients end the window. */
+    flash_rig_put(&r, 50, 4000, LEN);
+    cr_expect_eq(flash_rig_count(&r, 0, 50), 0);
+}
+
 /* Deletes four of five values once they are on flash.  Returns how many are left. */
 static uint32_t
 churn(uint32_t first, uint32_t count)
