@@ -409,6 +409,12 @@ store_is_asked(const struct store *s)
 }
 
 size_t
+store_limit(const struct store *s)
+{
+    return atomic_load_explicit(&s->slab.limit, memory_order_relaxed);
+}
+
+size_t
 store_limit_max(const struct store *s)
 {
     return s->slab.arena.reserved - 64 * (size_t)s->slab.table.page_size;

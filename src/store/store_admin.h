@@ -74,6 +74,8 @@ void store_expect(struct store_ctx *c, uint64_t records);
 
 /* Sets the memory limit; store_tick() shrinks to it. Returns false above the reserved size. */
 bool store_set_limit(struct store *s, size_t bytes);
+/* Returns the memory limit, in bytes. Any thread. */
+size_t store_limit(const struct store *s);
 /* Returns the highest limit that fits the reserved address space, in bytes. */
 size_t store_limit_max(const struct store *s);
 

@@ -3,6 +3,7 @@
 #include "proto/block.h"
 #include "proto/peer.h"
 #include "proto/record_codec.h"
+#include "store/store_admin.h"
 #include "store/store_replication.h"
 
 #include <assert.h>
@@ -22,7 +23,8 @@
 #define RESERVE    (6 * PEER_BODY_MAX)
 #define LONGS      1024u               /* pinned values per buffer */
 #define LONGS_SPARE 256u               /* of these, reserved for admitted work */
-#define PINNED_MAX (8u << 20)          /* bytes of pinned values, which cannot be evicted */
+#define PINNED_MAX (8u << 20)          /* bytes of pinned values per buffer */
+#define PINNED_SHARE 8u                /* all buffers pin at most 1/8 of the memory limit */
 
 /* An entry with a pinned value. */
 struct long_value {
@@ -41,6 +43,7 @@ struct wal_queue {
     _Alignas(64) _Atomic uint64_t put;    /* position after the last entry */
     _Atomic uint64_t              longs_put;
     _Atomic uint64_t              ring_put;
+    _Atomic uint64_t              pinned_put; /* bytes of all values that were ever pinned */
     char                         *ring;   /* queue_bytes, plus room for an entry to overrun the
                                              end */
     struct long_value            *longs;  /* LONGS */
@@ -52,6 +55,7 @@ struct wal_queue {
     _Alignas(64) _Atomic uint64_t done;   /* entries before this position are released */
     _Atomic uint64_t              longs_done;
     _Atomic uint64_t              ring_done;
+    _Atomic uint64_t              pinned_done;
     _Atomic uint64_t              synced;
     uint64_t                      missed_told; /* by wal_buffer_take_missed() */
 };
@@ -137,13 +141,32 @@ queue_longs_room(const struct wal_queue *l)
     return LONGS - (LOAD(l->longs_put) - ACQUIRE(l->longs_done));
 }
 
+/* Returns the bytes of the values that the buffer pins now. Any thread. */
+static uint64_t
+queue_pinned(const struct wal_queue *l)
+{
+    uint64_t done = ACQUIRE(l->pinned_done); /* first, so that it cannot overtake pinned_put */
+
+    return LOAD(l->pinned_put) - done;
+}
+
+/* Returns the bytes that one buffer may pin. The memory limit can change at any time. */
+static uint64_t
+queue_pinned_max(const struct wal_buffer *j)
+{
+    size_t part = store_limit(j->config.store) / PINNED_SHARE / j->config.queues;
+
+    return part < PINNED_MAX ? part : PINNED_MAX;
+}
+
 bool
 wal_buffer_has_room(const struct wal_buffer *j, unsigned queue)
 {
     const struct wal_queue *l = &j->queue[queue];
+    uint64_t pinned = queue_pinned(l);
 
     return queue_room(j, l) >= RESERVE && queue_longs_room(l) >= LONGS_SPARE &&
-           LOAD(l->put) - LOAD(l->done) < PINNED_MAX;
+           (pinned == 0 || pinned < queue_pinned_max(j));
 }
 
 /* Returns room for n bytes in the ring. If it is full, counts a missed entry and returns NULL. */
@@ -200,6 +223,7 @@ put_long(struct wal_buffer *j, struct wal_queue *l, struct store_ctx *ctx, struc
     l->longs[i % LONGS] = (struct long_value){ .at = LOAD(l->put), .ring = LOAD(l->ring_put),
                                                .head = (uint32_t)head,
                                                .len = (uint32_t)r->value.len, .item = item };
+    STORE(l->pinned_put, LOAD(l->pinned_put) + r->value.len);
     PUBLISH(l->longs_put, i + 1);
     queue_end(j, l, head, r->value.len);
 }
@@ -339,9 +363,10 @@ bool
 wal_buffer_is_urgent(const struct wal_buffer *j, unsigned queue)
 {
     const struct wal_queue *l = &j->queue[queue];
+    uint64_t pinned = queue_pinned(l);
 
     return LOAD(l->awaited) || queue_room(j, l) <= j->config.queue_bytes - PART_BYTES ||
-           queue_longs_room(l) < LONGS / 2 || LOAD(l->put) - LOAD(l->done) > PINNED_MAX / 2;
+           queue_longs_room(l) < LONGS / 2 || (pinned > 0 && pinned > queue_pinned_max(j) / 2);
 }
 
 void
@@ -547,6 +572,7 @@ wal_buffer_release(struct wal_buffer *j, unsigned queue, uint64_t position, stru
 {
     struct wal_queue *l = &j->queue[queue];
     struct place p = place_find(l, position);
+    uint64_t unpinned = LOAD(l->pinned_done);
 
     for (uint64_t i = LOAD(l->longs_done); i < p.next; i++) {
         struct long_value *v = &l->longs[i % LONGS];
@@ -555,7 +581,10 @@ wal_buffer_release(struct wal_buffer *j, unsigned queue, uint64_t position, stru
             store_unpin(ctx, v->item);
         }
         free(v->flat);
+        unpinned += v->len;
     }
+    assert(unpinned == p.at - p.ring); /* ring offsets omit exactly the pinned values */
+    PUBLISH(l->pinned_done, unpinned);
     PUBLISH(l->longs_done, p.next);
     PUBLISH(l->ring_done, p.ring);
     PUBLISH(l->done, p.at);

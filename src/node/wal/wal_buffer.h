@@ -6,6 +6,11 @@
  * Large values are not copied: their items stay pinned until they are written. A nearly full buffer
  * causes backpressure, not loss: wal_buffer_has_room().
  *
+ * Invariant: a disk that hangs takes only a small share of the store's memory. A pinned value keeps
+ * its memory after it is replaced or removed, and the store would evict live keys instead. So all
+ * buffers together pin at most an eighth of the memory limit, plus the work that they have already
+ * admitted. Each buffer has an equal part. A buffer without pins admits a value of any size.
+ *
  * With fsync=always, the reply to a write waits for the disk, but the worker does not (wal_wait.h).
  * Other clients may read the new value before it is durable.
  */

@@ -258,13 +258,56 @@ Test(wal_buffer, large_values_count_towards_the_limit, .init = begin, .fini = en
     for (; wal_buffer_has_room(j, 0) && n < 1000; n++) {
         put(0, n, 100000);
     }
-    cr_expect(n > 50 && n < 100, "8 MiB: %u", n);
+    cr_expect(n == 42, "4 MiB, an eighth of the memory for two buffers: %u", n);
     wal_buffer_release(j, 0, wal_buffer_position(j, 0), e.ctx);
     cr_expect(wal_buffer_has_room(j, 0));
     for (n = 0; wal_buffer_has_room(j, 0) && n < 1000; n++) {
         put(0, n, 5000);
     }
     cr_expect(n > 700 && n < 1024, "%u values", n);
+}
+
+/* Replaces one large value in each buffer until neither has room. The writer releases nothing. */
+static void
+fill_with_replaced_values(size_t len)
+{
+    for (unsigned queue = 0; queue < 2; queue++) {
+        for (unsigned n = 0; wal_buffer_has_room(j, queue) && n < 1000; n++) {
+            put(queue, queue, len);
+        }
+        cr_expect(wal_buffer_is_urgent(j, queue));
+    }
+}
+
+Test(wal_buffer, hanging_disk_evicts_no_key_of_a_half_full_store, .init = begin, .fini = end)
+{
+    enum { KEYS = 200, LEN = 20000 };
+    static const char value[LEN];
+    unsigned kept = 0;
+    char key[16];
+
+    cr_assert(store_set_limit(e.store, 8 << 20));
+    for (unsigned i = 0; i < KEYS; i++) {
+        snprintf(key, sizeof key, "live%u", i);
+        cr_assert(engine_put(&e, key, slice_of(value, LEN), 0, 0) != 0);
+    }
+    fill_with_replaced_values(LEN);
+    for (unsigned i = 0; i < KEYS; i++) {
+        snprintf(key, sizeof key, "live%u", i);
+        kept += store_presence_of(e.ctx, store_hash(slice_of(key, strlen(key)))) == STORE_HAS_VALUE;
+    }
+    cr_expect(eq(u32, kept, KEYS));
+}
+
+Test(wal_buffer, value_above_the_share_is_logged_alone, .init = begin, .fini = end)
+{
+    cr_assert(store_set_limit(e.store, 8 << 20));
+    put(0, 0, 1 << 20);
+    cr_expect(!wal_buffer_has_room(j, 0) && wal_buffer_is_urgent(j, 0));
+    cr_expect(wal_buffer_has_room(j, 1), "the other buffer has its own part");
+    wal_buffer_release(j, 0, wal_buffer_position(j, 0), e.ctx);
+    cr_expect(wal_buffer_has_room(j, 0));
+    cr_expect(eq(u64, wal_buffer_take_missed(j), 0));
 }
 
 /* A flush changes no record, but a client may wait for it to reach the disk. */
