@@ -121,12 +121,26 @@ early_play(struct workload *w, struct episode *e)
     testbed_run(w->testbed, SECONDS(2));
 }
 
+/* A machine without files finds the cluster only by its seeds, so a new disk has current ones. */
+static void
+seeds_renew(struct workload *w, const struct episode *e)
+{
+    struct host *h = &w->testbed->host[__builtin_ctz(e->wiped)];
+    unsigned others = h->seed_set & ~e->wiped;
+
+    if (others != 0 && (others & e->members) == 0) {
+        host_set_seeds(h, e->seeds);
+    }
+}
+
 static void
 returns_play(struct workload *w, struct episode *e)
 {
     testbed_wipe(w->testbed, e->wiped);
     if (e->failure == FAILURE_FRESH_START) {
         testbed_set_seeds(w->testbed, e->members, e->seeds);
+    } else if (e->failure == FAILURE_WIPED) {
+        seeds_renew(w, e);
     }
     if (e->early != 0) {
         early_play(w, e);
