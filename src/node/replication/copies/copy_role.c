@@ -97,17 +97,23 @@ copy_role_is_hot(const struct node *n, const struct store_record *r, uint64_t ha
                                 key_heat_of(n->heat, hash, r->size) >= 1);
 }
 
+/* True for a new record that has changed since that time, until this node has compared. Files do
+ * not tell which copies were spare, so no record of an earlier run counts. */
+static bool
+awaits_comparison(const struct node *n, const struct view *v, const struct store_record *r,
+                  usec_t time)
+{
+    usec_t start = store_start_time(n->store);
+
+    return r->is_new && copy_role_is_unsettled(v) &&
+           touch_latest(r->version, r->touches) >=
+               store_time_of(store_version_at(n->store, time > start ? time : start));
+}
+
 bool
 copy_role_may_be_sole(const struct node *n, const struct view *v, const struct store_record *r)
 {
-    if (!r->is_new || !copy_role_is_unsettled(v)) {
-        return false;
-    }
-    /* Files do not tell which copies were spare, so those of an earlier run would all count. */
-    usec_t missed = missed_writes_began(n, v->degraded_at), start = store_start_time(n->store);
-    uint64_t since = store_version_at(n->store, missed > start ? missed : start);
-
-    return touch_latest(r->version, r->touches) >= store_time_of(since);
+    return awaits_comparison(n, v, r, missed_writes_began(n, v->degraded_at));
 }
 
 enum copy_review
@@ -132,7 +138,8 @@ copy_role_review(const struct node *n, const struct view *v, struct store_ctx *c
         primary_is_older(v, r->key, hash)) {
         return COPY_REVIEW_KEPT;
     }
-    if (copy_role_may_be_sole(n, v, r)) {
+    /* Also one from before the absence: a full replica has declined its copy. */
+    if (awaits_comparison(n, v, r, 0)) {
         return COPY_REVIEW_POSTPONED;
     }
     store_set_standing(ctx, hash, UINT64_MAX, STORE_SPARE, 0);

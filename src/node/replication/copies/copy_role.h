@@ -12,6 +12,7 @@
  * Invariant: a new record stays new until its primary has had its last change. After a split it may
  * be the only record of a write or touch, and the note of its eviction would remove the primary's
  * older one too. So it does not become spare, and its offer (resync/handoff.h) says that it is new.
+ * Neither does a new record from before the split become spare, until this node has compared.
  *
  * Any thread. Tested in t/unit/node/replication/copies/copy_role.c and full_cluster.c.
  */

@@ -96,17 +96,16 @@ record_on(unsigned node)
     return r;
 }
 
-Test(copy_role, record_that_was_changed_in_a_split_does_not_become_spare)
+Test(copy_role, new_record_of_a_returning_node_does_not_become_spare)
 {
     static const struct {
         int written, touched;
-        bool is_spare;
         const char *why;
     } rows[] = {
-        { SPLIT + 50, 0, false, "the primary lacks the write" },
-        { 10, SPLIT + 50, false, "the primary lacks the touch" },
-        { 10, 0, true, "the primary has had the write" },
-        { 10, 20, true, "the primary has had the touch" },
+        { SPLIT + 50, 0, "the primary lacks the write" },
+        { 10, SPLIT + 50, "the primary lacks the touch" },
+        { 10, 0, "a full primary has declined the write" },
+        { 10, 20, "a full primary has declined the write and the touch" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -114,8 +113,7 @@ Test(copy_role, record_that_was_changed_in_a_split_does_not_become_spare)
         begin();
         put(REPLICA, rows[i].written, rows[i].touched);
         replica_returns(SPLIT);
-        cr_expect_eq(record_on(REPLICA).standing == STORE_SPARE, rows[i].is_spare, "%s",
-                     rows[i].why);
+        cr_expect_neq(record_on(REPLICA).standing, STORE_SPARE, "%s", rows[i].why);
     }
 }
 
