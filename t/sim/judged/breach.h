@@ -17,7 +17,7 @@ enum symptom {
     SYMPTOM_SPLITS,     /* replies are as in a split: keys miss, and the sides differ */
     SYMPTOM_JOINS_LATE,
     SYMPTOM_NEVER_IN_SYNC,
-    SYMPTOM_AWAITS_COPY, /* a quorum key with two replicas fails after the end of the failure */
+    SYMPTOM_AWAITS_COPY, /* a quorum key fails after a failure that took most of its replicas */
 };
 
 struct breach_row {

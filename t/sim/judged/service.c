@@ -145,7 +145,8 @@ failure_is_listed(const struct judge *j, const struct call *c)
     if (e == NULL) {
         return false;
     }
-    if (level == LEVEL_QUORUM && takes_one_of_two(e) && c->began > e->ended) {
+    if (level == LEVEL_QUORUM && c->began > e->ended &&
+        (takes_one_of_two(e) || e->failure == FAILURE_SWITCH_PAUSES)) {
         return breach_is_listed(j->scenario, SYMPTOM_AWAITS_COPY, level, c->began, c->ended);
     }
     /* The stop of the first node is an ordinary one, and a hiccup has an end. */
