@@ -17,7 +17,7 @@ enum symptom {
     SYMPTOM_SPLITS,     /* replies are as in a split: keys miss, and the sides differ */
     SYMPTOM_JOINS_LATE,
     SYMPTOM_NEVER_IN_SYNC,
-    SYMPTOM_AWAITS_COPY, /* a quorum key fails after a failure that took most of its replicas */
+    SYMPTOM_AWAITS_COPY, /* a key is not served until a replica has resynced all keys */
 };
 
 struct breach_row {
@@ -36,7 +36,7 @@ extern uint64_t breach_rows_shown;
 extern bool breach_is_strict;
 
 /* True if the list has the symptom for an episode that was under way between the two times.
- * level: that of the key, for the first three symptoms. */
+ * level: that of the key, if the symptom has one. */
 bool breach_is_listed(const struct scenario *s, enum symptom symptom, enum level level, usec_t from,
                       usec_t until);
 /* Prints a row and a count of seeds to stdout. */

@@ -434,8 +434,13 @@ write_to_find(const struct judge *j, const struct call *c)
 static bool
 miss_is_listed(struct judge *j, const struct call *write, const struct call *c)
 {
+    const struct episode *e = episode_of(j, is_any, c);
     enum level level = judge_level(j, c->key);
 
+    if (e != NULL && e->kind == FAILURE_DEMOTED && e->replicas == 2 && level != LEVEL_QUORUM &&
+        j->scenario->resync_kb != 0) { /* the only other replica still resyncs */
+        return breach_is_listed(j->scenario, SYMPTOM_AWAITS_COPY, level, c->began, c->ended);
+    }
     if (breach_is_listed(j->scenario, SYMPTOM_LOSES, level, c->began, c->ended)) {
         j->lost_by[c->key] = (uint32_t)(c - j->ledger->call);
     }
