@@ -40,8 +40,10 @@ outage_allows_error(const struct judge *j, const struct episode *e, const struct
     const struct machines *m = j->machines;
     enum level level = judge_level(j, c->key);
 
-    if (c->ended < e->second) {
-        return c->door == e->victim; /* so far it is the stop of one node */
+    if (c->ended < e->second) { /* so far it is the stop of one node, which may be one of two */
+        return c->door == e->victim ||
+               (scenario_count(e->members) == 2 && j->scenario->top_level == LEVEL_QUORUM &&
+                (level == LEVEL_QUORUM || c->verb >= VERB_PREFIX));
     }
     if (m->running == 0 || time_of(c) < m->changed_at + SERVES) {
         return true;

@@ -30,6 +30,14 @@ may_be_unsent(const struct judge *j, const struct call *write)
            e->began >= write->began && judge_level(j, write->key) == LEVEL_ALL;
 }
 
+/* True if the door may be on the side that gives way. Of two nodes, either may be the majority. */
+static bool
+door_is_cut_off(const struct episode *split, unsigned door)
+{
+    return scenario_hits(split, door) ||
+           (scenario_count(split->members) == 2 && split->failure != FAILURE_FREEZE);
+}
+
 /* True if a split can hide a write from a call. At all, that takes a door on the failed side. */
 static bool
 split_separates(const struct judge *j, const struct episode *split, const struct call *write,
@@ -39,7 +47,7 @@ split_separates(const struct judge *j, const struct episode *split, const struct
         return write->ended > split->began - UNSENT;
     }
     return write->ended > split->began &&
-           (scenario_hits(split, write->door) || scenario_hits(split, c->door));
+           (door_is_cut_off(split, write->door) || door_is_cut_off(split, c->door));
 }
 
 /* True if a write at one may be only on a machine that has lost its files or never returns. */
@@ -385,7 +393,7 @@ may_be_out_of_reach(const struct judge *j, const struct call *write, const struc
         return true;
     }
     if (level != LEVEL_QUORUM && split != NULL &&
-        (level == LEVEL_ONE || scenario_hits(split, c->door))) {
+        (level == LEVEL_ONE || door_is_cut_off(split, c->door))) {
         return true;
     }
     return level == LEVEL_ONE &&
