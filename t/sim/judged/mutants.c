@@ -25,9 +25,9 @@ const struct mutant_row mutant_rows[MUTANTS] = {
     [MUTANT_POOLLESS] = { "poolless", FAILURE_CRASH, 0 },
     [MUTANT_DEAF] = { "deaf", FAILURE_CRASH, 0 },
     [MUTANT_LAGGING] = { "lagging", FAILURE_CRASH, 0 },
-    [MUTANT_FOUNDING] = { "founding", FAILURE_WIPED, 0 },
+    [MUTANT_FOUNDING] = { "founding", FAILURE_WIPED, 30 },
     [MUTANT_STRAY] = { "stray", FAILURE_LONE_JOIN, 20 },
-    [MUTANT_BURYING] = { "burying", FAILURES, 40185 },
+    [MUTANT_BURYING] = { "burying", FAILURE_JOIN, 40180 },
 };
 
 __typeof__(store_set_keeper) __real_store_set_keeper, __wrap_store_set_keeper;
