@@ -406,6 +406,7 @@ node_make(struct large_cluster *c, unsigned i)
         .settings = &c->settings,
         .metrics = &c->node[i].metrics,
         .seed = rng_next(&c->rng),
+        .skips_search = true, /* it measures the changes of the ring */
         .self = { .id = id_of(i), .nonce = (uint64_t)c->now, .addr = addr_of(i), .workers = 4,
                   .client_port = 11211, .features = CLUSTER_NAMED, .release = "0.2.0" },
     };

@@ -281,10 +281,20 @@ Test(replay, log_restores_a_single_node, LONG_ONLY)
     drive_init(&d, &n, SESSION_AUTO);
     for (unsigned step = 0; step < 4000; step++) {
         in.len = d.got.len = 0;
-        for (unsigned i = (unsigned)rng_below(&rng, 10); i > 0; i--) {
+
+        size_t count = rng_below(&rng, 10), end[11] = { 0 }, cut;
+
+        for (size_t i = 0; i < count; i++) {
             add_command(&in);
+            end[i + 1] = in.len;
         }
-        drive_say(&d, in.ptr ? in.ptr : "", in.len, 1 + rng_below(&rng, 65536));
+        cut = 1 + rng_below(&rng, 65536);
+        for (size_t i = 0; i < count; i++) {
+            if (!wal_buffer_has_room(n.node->wal, 0)) {
+                copy_follow(&c); /* the command would wait for the writer */
+            }
+            drive_say(&d, in.ptr + end[i], end[i + 1] - end[i], cut);
+        }
         n.now += (usec_t)rng_below(&rng, USEC_PER_SEC / 10);
         worker_turn(n.worker, n.now);
         copy_follow(&c);
