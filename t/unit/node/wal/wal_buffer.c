@@ -303,7 +303,8 @@ Test(wal_buffer, value_above_the_share_is_logged_alone, .init = begin, .fini = e
 {
     cr_assert(store_set_limit(e.store, 8 << 20));
     put(0, 0, 1 << 20);
-    cr_expect(not(wal_buffer_has_room(j, 0) && wal_buffer_is_urgent(j, 0)));
+    cr_expect(not(wal_buffer_has_room(j, 0)));
+    cr_expect(wal_buffer_is_urgent(j, 0));
     cr_expect(wal_buffer_has_room(j, 1), "the other buffer has its own part");
     wal_buffer_release(j, 0, wal_buffer_position(j, 0), e.ctx);
     cr_expect(wal_buffer_has_room(j, 0));
