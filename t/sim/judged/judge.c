@@ -54,7 +54,7 @@ split_separates(const struct judge *j, const struct episode *split, const struct
 static bool
 is_on_lost_disk(const struct judge *j, const struct call *write, const struct call *c)
 {
-    const struct episode *e = episode_of(j, starts_early, write);
+    const struct episode *e = episode_of(j, scenario_is_outage, write);
 
     return e != NULL && (e->gone | e->wiped) != 0 && write->began <= e->lost_at &&
            judge_level(j, c->key) == LEVEL_ONE;
@@ -75,7 +75,7 @@ must_show(const struct judge *j, const struct call *earlier, const struct call *
 {
     enum level level = judge_level(j, c->key);
     const struct episode *split = episode_of(j, j->splits, c), *end;
-    const struct episode *early = episode_of(j, starts_early, c);
+    const struct episode *early = episode_of(j, scenario_is_outage, c);
 
     if (earlier->outcome != OUTCOME_OK || !precedes(earlier, c) || may_be_unsent(j, earlier)) {
         return false;
@@ -203,7 +203,7 @@ must_be_flushed(const struct judge *j, const struct call *write, const struct ca
 static bool
 is_one_sided(const struct judge *j, const struct call *c)
 {
-    const struct episode *early = episode_of(j, starts_early, c);
+    const struct episode *early = episode_of(j, scenario_is_outage, c);
 
     return early != NULL && ran_apart(j, early, c) && judge_level(j, c->key) != LEVEL_QUORUM;
 }

@@ -44,18 +44,11 @@ hands_keys_over(enum failure f)
            f == FAILURE_DRAIN || f == FAILURE_JOIN;
 }
 
-/* True if nodes may run while one with later writes is down. */
-static inline bool
-starts_early(enum failure f)
-{
-    return scenario_is_outage(f) && f != FAILURE_STOP_ALL;
-}
-
 /* True if a write at level one may be missing on the node that answers later. */
 static inline bool
 undoes_level_one(enum failure f)
 {
-    return ends_a_process(f) || starts_early(f);
+    return ends_a_process(f) || scenario_is_outage(f);
 }
 
 /* Returns such an episode that was not healed at some time between the two, or NULL. */
