@@ -48,7 +48,7 @@ hands_keys_over(enum failure f)
 static inline bool
 undoes_level_one(enum failure f)
 {
-    return ends_a_process(f) || scenario_is_outage(f);
+    return ends_a_process(f) || (scenario_is_outage(f) && f != FAILURE_STOP_ALL);
 }
 
 /* Returns such an episode that was not healed at some time between the two, or NULL. */
