@@ -59,6 +59,15 @@ hash_set_add(struct hash_set *set, uint64_t hash)
     return HASH_SET_ADDED;
 }
 
+bool
+hash_set_has(const struct hash_set *set, uint64_t hash)
+{
+    const struct hash_set_table *t = &set->table[(hash >> 24) % HASH_SET_TABLES];
+
+    hash += hash == 0;
+    return t->cap > 0 && *table_find(t, hash) == hash;
+}
+
 void
 hash_set_fini(struct hash_set *set)
 {

@@ -5,6 +5,7 @@
  * it. A hash takes 11 to 22 bytes. One thread. Tested in t/unit/base/hash_set.c.
  */
 #pragma once
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -22,5 +23,6 @@ struct hash_set {
 enum hash_set_result { HASH_SET_ADDED, HASH_SET_PRESENT, HASH_SET_NO_MEMORY };
 
 enum hash_set_result hash_set_add(struct hash_set *set, uint64_t hash);
+bool hash_set_has(const struct hash_set *set, uint64_t hash);
 /* Frees the memory and leaves an empty set. */
 void hash_set_fini(struct hash_set *set);

@@ -85,6 +85,7 @@ nodes_judge(struct view *v, const struct ring_entries *ops)
 
         assert(i == 0 || v->node[i - 1].info.id < n->info.id);
         v->fallback &= n->state >= MEMBER_DEAD || member_can(&n->info, CAN_OFFERS);
+        v->has_hider |= n->state < MEMBER_DEAD && cluster_member_hides(&n->info);
         n->is_demoted = n->state < MEMBER_DEAD && (n->info.features & CLUSTER_SLOW) != 0;
         if (!op || op->kind != RING_ENTRY_MEMBER) {
             continue;

@@ -7,6 +7,7 @@
 #pragma once
 #include "base/slice.h"
 #include "cluster/ring.h"
+#include "cluster/start_plan.h"
 #include "types/crash_times.h"
 #include "types/member_level.h"
 
@@ -72,6 +73,27 @@ struct view_stand_in {
     uint32_t ring;   /* view->complete_ring of that moment */
     usec_t   since;
 };
+
+/* What the unverified records of this node's files are worth: node/replication/resync/restored.h. */
+struct view_restored {
+    enum start_worth worth[START_TIERS][START_LEVELS];
+    uint64_t earlier_until; /* the highest version of START_EARLIER */
+    bool is_open;           /* those above level one have had no verdict yet */
+    bool has_handed_over;   /* the same, and its last run ended with a complete handover */
+    bool marks;             /* it is about to resume, and hides the doubtful ones first */
+    bool awaits_offers;     /* it has taken over before the keys at level one were compared */
+    node_id awaited;        /* a node for which records are hidden; 0: none */
+    usec_t hidden_until;    /* at the latest; INT64_MAX: until that node is back or given up */
+    usec_t serves_by;       /* the end of its wait for other nodes, if none serves */
+};
+
+static inline bool
+view_restored_has_doubts(const struct view_restored *r)
+{
+    static const enum start_worth none[START_TIERS][START_LEVELS];
+
+    return memcmp(r->worth, none, sizeof none) != 0;
+}
 
 #define VIEW_QUORUM_WORDS (CLUSTER_PARTITIONS / 64)
 
@@ -157,14 +179,14 @@ struct view {
     bool              was_away;    /* it has unverified records from before it began to serve */
     const struct view *saved;      /* the ring of its last run, with the runs of that time; may be
                                       NULL. Membership owns it */
-    bool              has_handed_over; /* in that run, and has yet to judge its records */
-    bool              lacks_later_writes; /* it has yet to judge them, and a node that served after
-                                             that run has lost its files or is gone */
+    struct view_restored restored;
+    bool              has_hider;   /* a live member announces CLUSTER_HIDES */
     bool              has_drained; /* it has handed over and left the ring; until it is in sync */
     bool              has_missed;  /* the same, or from before a report of missed updates */
     bool              is_foreign;  /* its unverified records are those of another cluster */
     bool              will_return; /* it steps down, and keeps its records for its return */
     bool              keeps_keys;  /* it stops, and the other nodes have no room for its keys */
+    bool              parts;       /* ... but it has to hand over those above level one */
     bool              drains;      /* it steps down, and leaves the ring */
     bool              keeps_deletions; /* a member may come back with old records */
     uint64_t          compare_round;   /* a new number: all other nodes are to compare */

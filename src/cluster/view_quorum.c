@@ -144,14 +144,20 @@ owners_find(struct owners *o, const struct view *v)
     for (size_t i = 0; i < ring_points(v->ring); i++) {
         uint16_t owner[CLUSTER_OWNERS_MAX];
         unsigned count = ring_owners_at(v->ring, ring_position_at(v->ring, i), owner), serving = 0;
+        unsigned empty = 0; /* they count only if no other owner may bring later writes */
+        bool is_awaited = false;
 
         for (unsigned k = 0; k < count; k++) {
-            serving += v->node[owner[k]].serving;
+            const struct view_node *n = &v->node[owner[k]];
+
+            serving += n->serving;
+            empty += n->serving && (n->info.ring_ops & CLUSTER_EMPTY) != 0;
+            is_awaited |= !n->serving && n->place != RING_REPLACED;
             if (owner[k] == v->self) {
                 groups_add(o->own, v, i);
             }
         }
-        if (2 * serving <= count) {
+        if (2 * (serving - (is_awaited ? empty : 0)) <= count) {
             groups_add(serving == 0 ? o->none : o->few, v, i);
         }
     }
@@ -328,6 +334,29 @@ view_quorum_awaits(const struct view *v, bool has_disks)
         }
     }
     return false;
+}
+
+bool
+view_quorum_is_urgent(const struct view *v)
+{
+    const struct view_quorum *q = &v->quorum;
+    bool is_urgent = v->orphans || view_quorum_has_any(q->orphaned) ||
+                     (q->is_used && q->has_leases && !q->is_agreed && view_is_serving(v));
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        is_urgent |= n->serving && n->state < MEMBER_DEAD && cluster_member_hides(&n->info);
+    }
+    return is_urgent;
+}
+
+bool
+view_quorum_hurries(const struct view *v)
+{
+    /* The voters wait for all nodes that may have records to offer. */
+    bool may_offer = v->copies_all || (v->saved != NULL && !v->node[v->self].in_ring);
+
+    return v->part == VIEW_PART_PRIORITY &&
+           ((v->quorum.is_used && may_offer) || view_quorum_is_urgent(v));
 }
 
 unsigned

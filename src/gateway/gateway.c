@@ -12,6 +12,8 @@
 #define SEARCH_MAX   USEC_PER_SEC
 #define SEARCH_WIDTH 2u /* calls to seeds in the first round; that doubles too */
 
+#define STOPPED_MAX 16u /* members that it still calls after their stops */
+
 #define SEEDS_CHECK (30 * USEC_PER_SEC) /* between calls to seeds that are no members */
 
 /* A node that lags by a few milliseconds corrects its state by itself. */
@@ -37,6 +39,8 @@ struct gateway {
     /* The search while no node answers. */
     struct addr *seed;
     size_t seed_count, seed_next;
+    struct addr stopped[STOPPED_MAX]; /* after a shutdown, any of them may start first */
+    unsigned stopped_count;           /* ever */
     unsigned rounds;
     usec_t search_at;
     usec_t check_at; /* of the seeds, while nodes answer */
@@ -138,6 +142,17 @@ is_member(const struct gateway *g, const struct addr *addr)
     return false;
 }
 
+static bool
+is_seed(const struct gateway *g, const struct addr *addr)
+{
+    for (size_t i = 0; addr && i < g->seed_count; i++) {
+        if (memcmp(&g->seed[i], addr, sizeof *addr) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Calls the next seeds that are no members. The gateway wakes often enough for this anyway. */
 static void
 seeds_check(struct gateway *g, usec_t now, struct gateway_out *out)
@@ -174,6 +189,11 @@ search_step(struct gateway *g, usec_t now, struct gateway_out *out)
         usec_t pause = SEARCH_FIRST << g->rounds;
 
         member_call(g, member_is_any, out);
+        for (unsigned i = 0; g->rounds > 0 && i < STOPPED_MAX; i++) {
+            if (!is_member(g, &g->stopped[i]) && !is_seed(g, &g->stopped[i])) {
+                call(&g->stopped[i], out);
+            }
+        }
         for (size_t i = 0; i < g->seed_count && i < width; i++) {
             call(&g->seed[g->seed_next++ % g->seed_count], out);
         }
@@ -197,6 +217,24 @@ view_renew(struct gateway *g, struct view *v)
     gateway_view_count(v, g->config.metrics);
 }
 
+/* Remembers the members that the next state no longer has running. */
+static void
+stopped_note(struct gateway *g, const struct gateway_state *next)
+{
+    for (size_t k = 0; k < g->state.count; k++) {
+        const struct view_node *n = &g->state.node[k];
+        const struct view_node *is = gateway_state_find(next, n->info.id);
+        bool is_new = n->state < MEMBER_DEAD && (!is || is->state == MEMBER_LEFT);
+
+        for (unsigned i = 0; is_new && i < STOPPED_MAX; i++) {
+            is_new = memcmp(&g->stopped[i], &n->info.addr, sizeof n->info.addr) != 0;
+        }
+        if (is_new) {
+            g->stopped[g->stopped_count++ % STOPPED_MAX] = n->info.addr;
+        }
+    }
+}
+
 /* Makes *s the current state, and leaves the one before in it. No effect if out of memory. */
 static void
 state_adopt(struct gateway *g, struct gateway_state *s)
@@ -210,6 +248,7 @@ state_adopt(struct gateway *g, struct gateway_state *s)
     }
     g->identity =
         s->header.identity > GOSSIP_CODEC_IDENTITY_NONE ? s->header.identity : g->identity;
+    stopped_note(g, s);
     g->state = *s;
     *s = before;
     view_renew(g, v);
@@ -308,17 +347,6 @@ state_is_worse(const struct gateway *g, const struct gateway_state *s)
         return s->ring.generation < own->generation;
     }
     return s->ring.epoch != own->epoch ? s->ring.epoch < own->epoch : sender_has_old_entry(g, s);
-}
-
-static bool
-is_seed(const struct gateway *g, const struct addr *addr)
-{
-    for (size_t i = 0; addr && i < g->seed_count; i++) {
-        if (memcmp(&g->seed[i], addr, sizeof *addr) == 0) {
-            return true;
-        }
-    }
-    return false;
 }
 
 /* Keeps *s, and leaves the candidate before in it. */

@@ -56,7 +56,7 @@ enum membership_event_kind {
     MEMBERSHIP_ORPHANED,          /* quorum keys wait (on) for absent owners, or no longer (!on) */
     MEMBERSHIP_OUTAGE,            /* this node gave up waiting for the nodes of its last run */
     MEMBERSHIP_AWAITS,            /* this new node waits for members that have an earlier ring */
-    MEMBERSHIP_BEHIND,            /* this node waits, without a limit, for nodes with later data */
+    MEMBERSHIP_BEHIND,            /* it hides records, because a node that served later is down */
     MEMBERSHIP_LOST_WRITES,       /* such a node is gone, or has lost its files */
     MEMBERSHIP_DISCARDS,          /* it gives up the records of its memory file: the ring lacks its
                                      last run (on), or no other node serves (!on) */
@@ -144,14 +144,14 @@ struct membership_out {
 };
 
 /*
- * Reports that the node has records of its last run; see membership_restore.h. Call before the
+ * Reports that the node has records of its last run; see cluster/start_plan.h. Call before the
  * first membership_tick().
  *
  * until: approximate time of day up to which that run received all writes; not 0.
  * saved_ring: the last membership_out.ring of that run, or empty.
  */
 void membership_has_data(struct membership *c, usec_t until, struct slice saved_ring, usec_t now);
-/* In place of that, for the records of a memory file; see membership_memfile.h. */
+/* In place of that, for the records of a memory file. */
 void membership_has_memfile(struct membership *c, usec_t until, struct slice saved_ring,
                             usec_t now);
 /* While this is true, the driver has to remove all records, and then report that it has. */
@@ -167,8 +167,6 @@ usec_t membership_saved_whole_at(const struct membership *c, struct slice saved_
 /* Reports that the driver saves membership_out.votes. saved_votes: the last that it has saved, or
  * empty. Call before the first membership_tick(), and after membership_has_data(), if at all. */
 void membership_has_disk(struct membership *c, struct slice saved_votes, usec_t now);
-/* Right after membership_has_data(): the longest wait for the other nodes of that run; 0: none. */
-usec_t membership_restore_wait(const struct membership *c, usec_t now);
 void membership_tick(struct membership *c, usec_t now, struct membership_out *out);
 void membership_datagram(struct membership *c, const struct addr *from, struct slice bytes,
                          usec_t now, struct membership_out *out);
@@ -207,9 +205,6 @@ void membership_evidence(struct membership *c, node_id id, enum member_evidence 
  */
 void membership_locked_out(struct membership *c, usec_t now, struct membership_out *out);
 bool membership_is_locked_out(const struct membership *c);
-/* True if this node has not served since its start, and must not yet: some keys have no serving
- * owner, but one that ran on after this node, or one with files that this node lacks. */
-bool membership_is_behind(const struct membership *c);
 /* Replaces all seeds by the resolved addresses of the setting join. */
 void membership_seeds(struct membership *c, const struct addr *addr, size_t count,
                       usec_t now, struct membership_out *out);
@@ -266,11 +261,13 @@ struct membership_progress {
     uint64_t copied;  /* view->copies, once the resync is complete */
     uint64_t gap;     /* enum cluster_gap; the driver clears it */
     uint64_t unverified; /* not 0: the store has unverified records */
+    uint64_t all_hidden; /* not 0: none of them can be offered in this view */
     uint64_t dropped_at; /* second of the last write that a live replica missed; 0: none */
     uint64_t was_full;   /* not 0: the store has evicted, so it may lack copies */
     uint64_t taken_over; /* nodes that have fetched what they take over from this one */
     uint64_t fetched_at; /* about the last time that one of them asked for more; 0: none has */
     uint64_t moved_at;   /* likewise, of the last progress of any transfer during a stop */
+    uint64_t parted;     /* view->ring_number, once it has handed over what view->parts asks */
     uint64_t holds_stop; /* not 0: node.holds_stop */
     uint64_t restart;    /* cluster_restart_bits() for its data */
     uint64_t slow;       /* enum slow_judge_verdict on this node */

@@ -319,6 +319,7 @@ node_free(struct node *n)
     key_heat_free(n->heat);
     free(n->kept);
     buf_free(&n->strays);
+    hash_set_fini(&n->confirmed);
     page_scan_free(n->page_scan);
     free(n->stand_in_keys);
     store_free(n->store);

@@ -74,6 +74,11 @@ enum cluster_gap {
 /* In member_info.ring_ops: the node is ready for the change that follows the ring of ring_digest.
  * That is its takeover if it joins, and else a change of the cluster's settings. */
 #define CLUSTER_CAUGHT_UP (1u << 31)
+/* Likewise: it has yet to offer or drop the records above level one that its files have kept. */
+#define CLUSTER_HIDES (1u << 30)
+/* Likewise: it has lost its files or its place, and may have copied only from nodes that hide. */
+#define CLUSTER_EMPTY (1u << 28)
+#define CLUSTER_START_BITS (CLUSTER_HIDES | CLUSTER_EMPTY)
 
 /* The state of a node's flash device, in rising order of severity. */
 enum cluster_device {
@@ -151,6 +156,12 @@ cluster_member_is_stripped(const struct member_info *m)
     return ((m->features & CLUSTER_NAMED) != 0 && m->release[0] == '\0') ||
            ((m->features & CLUSTER_ASKS) != 0 &&
             (!cluster_config_is_known(&m->asks) || (m->version_max >= 5 && m->guards == 0)));
+}
+
+static inline bool
+cluster_member_hides(const struct member_info *m)
+{
+    return (m->ring_ops & CLUSTER_HIDES) != 0;
 }
 
 /* True if the member holds no keys, but may vote: cluster/ring_plan.h. */

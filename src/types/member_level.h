@@ -8,7 +8,7 @@
 #pragma once
 #include "types/cluster.h"
 
-#define MEMBER_LEVEL         5 /* of this build; a released level gets no further capability */
+#define MEMBER_LEVEL         6 /* of this build; a released level gets no further capability */
 #define MEMBER_LEVEL_BY_BITS 4 /* the last level that only bits announce */
 
 /* The value of a capability is the level that brought it. */
@@ -46,6 +46,9 @@ enum member_capability {
     CAN_RAISES = 5,   /* raises the version of a WALK_APPLY (proto/walk_codec.h) */
     CAN_REGIONS = 5,  /* takes commands with CMD_REGION */
     CAN_RETIRE = 5,   /* chooses no voter that has stopped without saving its votes */
+
+    /* 0.6.0 */
+    CAN_HIDE = 6, /* announces CLUSTER_HIDES until it has offered the records of its files */
 };
 
 /* The bits of features that each level has added. The releases test them one by one. */

@@ -89,8 +89,9 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     v->was_away = v->has_missed = m->was_away[i];
     v->is_foreign = m->is_foreign[i];
     v->saved = m->saved[i];
-    v->has_handed_over = m->has_handed_over && v->saved;
-    v->lacks_later_writes = m->lacks_later_writes && v->saved;
+    v->restored.has_handed_over = m->has_handed_over && v->saved;
+    v->restored.worth[START_LAST][WRITE_LEVEL_ALL] =
+        m->lacks_later_writes ? START_IF_CONFIRMED : START_TO_VERIFY;
     v->keeps_deletions = m->keeps_deletions;
     v->will_return = m->will_return && m->stops[i];
     v->minority = m->minority;

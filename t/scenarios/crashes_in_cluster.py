@@ -28,7 +28,7 @@ def start_again(cluster, index):
 
 def peers_count_crashes_until_a_clean_restart():
     with Cluster(3, "-t1") as cluster:
-        tap.is_(seen(cluster, "protocol_level"), [["5"] * 3] * 3, "all announce their level")
+        tap.is_(seen(cluster, "protocol_level"), [["6"] * 3] * 3, "all announce their level")
         for count in "12":
             cluster.kill(1)
             cluster.agree()

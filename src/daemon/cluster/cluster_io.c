@@ -101,13 +101,6 @@ event_report(struct cluster_io *g, const struct membership_event *e)
     }
     if (e->kind == MEMBERSHIP_AWAITS) {
         g->config.shut_out(g->config.arg);
-    } else if (e->kind == MEMBERSHIP_BEHIND) {
-        g->was_behind = true;
-    }
-    if (e->kind == MEMBERSHIP_BEHIND && !g->is_up) {
-        g->config.shut_out(g->config.arg);
-        /* A script may start the other nodes only once this start has ended. */
-        systemd_notify("READY=1\nSTATUS=waiting for the nodes that stopped later");
     }
 }
 
@@ -125,9 +118,6 @@ findings_follow(struct cluster_io *g)
     n->config.has_unsaved_seeds = g->added != NULL && atomic_load(&n->seeds) != JOIN_OK &&
                                   membership_view(g->membership)->count > 1;
     own_findings_set(n, FINDING_no_other_seed, membership_depends_on_calls(g->membership));
-    if (g->was_behind) {
-        own_findings_set(n, FINDING_behind, membership_is_behind(g->membership));
-    }
 }
 
 static void
@@ -388,17 +378,8 @@ cluster_io_was_whole_at(const struct cluster_io *g, struct slice saved_ring)
 bool
 cluster_io_resume(struct cluster_io *g, const struct last_run_files *files)
 {
-    usec_t now = clock_now();
-
     assert(g->workers == NULL);
-    bool has_disk = membership_resume(g->membership, files, now);
-    usec_t wait = has_disk ? membership_restore_wait(g->membership, now) : 0;
-
-    if (wait > 0) {
-        log_line(LOG_LEVEL_NOTICE, "cluster: waiting at most %lld s for the earlier members; reads "
-                 "miss and writes fail meanwhile", (long long)(wait / USEC_PER_SEC));
-    }
-    return has_disk;
+    return membership_resume(g->membership, files, clock_now());
 }
 
 void

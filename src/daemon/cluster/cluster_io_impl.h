@@ -49,7 +49,6 @@ struct cluster_io {
     struct sync_log            sync_log;
     unsigned                   guards; /* node.cluster_guards, as the workers know them */
     bool                       is_up, leaves, has_left, has_exited;
-    bool                       was_behind; /* membership has reported MEMBERSHIP_BEHIND */
     bool                       is_alone; /* logged; no node has joined since */
     usec_t                     refresh_next; /* of seeds */
     /* Separate log rate limits, so that unreachable nodes do not hide misconfigured ones. */

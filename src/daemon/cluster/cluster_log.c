@@ -392,10 +392,10 @@ restart_log(const struct membership_event *n)
 {
     if (n->kind == MEMBERSHIP_OUTAGE) {
         log_line(LOG_LEVEL_WARNING, "cluster: not all nodes are back with the same ring; serving "
-                 "the available replicas, which may lack later writes");
+                 "without them, and values from before the start may miss until they return");
     } else if (n->kind == MEMBERSHIP_BEHIND) {
         log_line(LOG_LEVEL_WARNING, "cluster: other nodes ran on after this one, and have later "
-                 "values; this node serves no key until they are back or forgotten");
+                 "values; its own at level all miss until they are back");
     } else if (n->kind == MEMBERSHIP_LOST_WRITES) {
         log_line(LOG_LEVEL_WARNING, "cluster: a node that ran on after this one is gone or has "
                  "lost its files; dropping the values at level all that no other node confirms");

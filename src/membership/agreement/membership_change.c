@@ -50,6 +50,9 @@ change_apply(struct membership *c, enum change_kind change, usec_t now)
     } else if (change == CHANGE_SERVE || change == CHANGE_TAKE_OVER) {
         c->change->defend_next =
             c->self.phase == PHASE_UP ? now + membership_scale(c, DEFEND_EVERY) : 0;
+        if (change == CHANGE_TAKE_OVER) {
+            membership_anti_entropy_on_takeover(c);
+        }
         membership_life_on(c, LIFE_ON_SERVE);
     }
     c->change->has_drained |= change == CHANGE_DRAINED;

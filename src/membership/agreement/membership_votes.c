@@ -8,7 +8,9 @@
 #include "membership/knowledge/membership_life.h"
 #include "membership/knowledge/membership_others.h"
 #include "membership/knowledge/membership_ring.h"
+#include "membership/knowledge/membership_rival.h"
 #include "membership/knowledge/membership_saved.h"
+#include "membership/knowledge/membership_start.h"
 #include "membership/repair/membership_complete.h"
 #include "membership/repair/membership_coverage.h"
 #include "node/core/node.h"
@@ -16,7 +18,6 @@
 #include "store/store_replication.h"
 
 #define REQUEST_LASTS (200 * USEC_PER_MSEC) /* then the steps have to repeat it */
-#define FOUNDED_NEW   (900 * USEC_PER_SEC)  /* a start of all nodes may take so long */
 #define DRAFT_WAIT    (100 * USEC_PER_MSEC) /* for the voters, which may be alive after all */
 
 static const struct consensus_status *
@@ -58,86 +59,6 @@ self_is_cut_off(const struct membership *c)
     return c->majority->state == MAJORITY_NO || !status_of(c)->has_majority;
 }
 
-bool
-membership_votes_is_premature(const struct membership *c, const struct vote_ring *r,
-                              const struct ring_entries *entries, const struct ring_entries *saved,
-                              usec_t now)
-{
-    bool has_others = false, is_related = false;
-    struct swim_member m;
-
-    for (const struct ring_entry *op = NULL; ring_entries_next(saved, &op);) {
-        if (op->kind != RING_ENTRY_MEMBER || op->weight == 0) {
-            continue;
-        }
-        if (ring_entries_find(entries, op->node)) {
-            is_related = true;
-        } else if (membership_find_live(c, op->node, &m) && m.info->phase != PHASE_JOINING) {
-            return false;
-        } else {
-            has_others = true;
-        }
-    }
-    for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
-        is_related |= m.info->phase == PHASE_JOINING &&
-                      cluster_member_seeds(m.info) == cluster_member_seeds(&c->self);
-    }
-    return has_others && is_related && now - consensus_founded_at(r->cluster) < FOUNDED_NEW;
-}
-
-/* Counts the nodes of a ring that run. An isolated node suspects the others for long. with_ring:
- * only those that use it or have saved it, because another cluster may have the same ids. */
-static unsigned
-running_count(const struct membership *c, const struct ring_entries *entries, bool with_ring)
-{
-    uint64_t digest = ring_entries_digest(entries);
-    unsigned count = 0;
-
-    for (const struct ring_entry *op = NULL; ring_entries_next(entries, &op);) {
-        struct swim_member m;
-
-        count += op->kind == RING_ENTRY_MEMBER && op->weight > 0 &&
-                 swim_member_find(c->swim, op->node, &m) && m.state == MEMBER_ALIVE &&
-                 (!with_ring || m.info->nonce == op->run || m.info->ring_digest == digest);
-    }
-    return count;
-}
-
-static bool
-ring_runs(const struct membership *c, const struct ring_entries *entries)
-{
-    return 2 * running_count(c, entries, true) > ring_plan_size(entries);
-}
-
-/* True if this node has started from its files, their cluster has had no majority since, and the
- * ring is that of another one. Either side may then have a wrong data directory. */
-static bool
-files_are_disputed(const struct membership *c, const struct vote_ring *r)
-{
-    const struct vote_ring *saved = &c->saved->rings.vote.ring;
-
-    return saved->generation != 0 && r->generation != 0 && r->cluster != saved->cluster &&
-           !c->votes->had_majority &&
-           (c->ring->agreed.generation == 0 || c->ring->agreed.cluster == saved->cluster);
-}
-
-/* True if this node takes its first ring of a cluster, and has so far been alone, isolated or in a
- * premature cluster. */
-static bool
-self_is_newcomer(const struct membership *c, const struct vote_ring *was, usec_t now)
-{
-    uint64_t cluster = status_of(c)->ring.cluster;
-    bool is_alone = ring_plan_size(was == &c->ring->agreed ? c->ops : c->saved->rings.used) <= 1;
-
-    return was->generation != 0
-               ? was->cluster != cluster &&
-                     (is_alone || c->self.search != SEARCH_DONE ||
-                      (was == &c->ring->agreed &&
-                       membership_votes_is_premature(c, was, c->ops, status_of(c)->entries, now)))
-               : c->self.phase == PHASE_JOINING && is_alone &&
-                     !consensus_is_founder(c->consensus, cluster);
-}
-
 /* Makes this node join like a single one, also under an id that the ring has. Its records have had
  * no write of the cluster, so all removals there cast doubt on them, at all levels. */
 static void
@@ -158,8 +79,8 @@ ring_use(struct membership *c, const struct ring_entries *entries,
     struct ring_entries *copy = ring_entries_copy(entries, changes);
     bool is_first = c->ring->agreed.generation == 0 && c->self.phase == PHASE_JOINING;
     const struct vote_ring *was = is_first ? &c->saved->rings.vote.ring : &c->ring->agreed;
-    bool is_foreign =
-        files_are_disputed(c, &status_of(c)->ring) && ring_runs(c, status_of(c)->entries);
+    enum start_worth worth = membership_rival_worth(c, was, now);
+    bool is_foreign = worth == START_FOREIGN;
 
     if (!copy) {
         metric_add(c->metrics, M_MALLOC_FAILS, 1);
@@ -168,12 +89,13 @@ ring_use(struct membership *c, const struct ring_entries *entries,
     }
     if (is_foreign) {
         foreign_files_yield(c, now);
-    } else if (c->node && c->self.weight > 0 && self_is_newcomer(c, was, now)) {
+    } else if (c->node && c->self.weight > 0 && worth == START_YIELDING) {
         store_end_lone_life(c->node->store, ring_entries_find(entries, c->self.id) != NULL, now);
     }
     if (was->generation != 0 && was->cluster != status_of(c)->ring.cluster) {
         MEMBERSHIP_NOTE(c, MEMBERSHIP_MERGED);
-        membership_life_on_merge(c);
+        c->self.first_run = c->self.nonce; /* its files have no write of that cluster */
+        c->out.tell_ready |= c->self.phase != PHASE_JOINING;
         membership_complete_on_merge(c, is_foreign ? 0 : was->cluster, status_of(c)->ring.cluster);
     }
     membership_ring_use_votes(c, draft);
@@ -228,37 +150,19 @@ membership_votes_expire(struct membership *c, usec_t now)
 
 /* -- rings of other nodes ---------------------------------------------------------------------- */
 
-/* True if this cluster stays although the other has the higher ring. What remains of a large
- * cluster must not take over a healthy one. A single node may just have restarted, and isolated
- * nodes still look for their cluster. */
-static bool
-cluster_stays(struct membership *c, const struct vote_ring *r, const struct ring_entries *entries,
-              usec_t now)
-{
-    const struct consensus_status *s = status_of(c);
-    /* Nodes without files may be members of the other ring that have restarted. */
-    bool has_files = c->saved->rings.vote.ring.cluster == s->ring.cluster;
-
-    return r->cluster != s->ring.cluster && ring_plan_order(r, &s->ring) > 0 &&
-           running_count(c, s->entries, false) > 1 && c->self.search == SEARCH_DONE &&
-           !membership_votes_is_premature(c, &s->ring, s->entries, entries, now) &&
-           running_count(c, s->entries, has_files) > running_count(c, entries, has_files) &&
-           consensus_outrank(c->consensus, r);
-}
-
 void
 membership_votes_learn(struct membership *c, const struct membership_rings *heard, usec_t now)
 {
     const struct vote_message *vote = &heard->vote;
     const struct ring_entries *agreed = membership_rings_agreed(heard);
     uint64_t digest = ring_entries_digest(heard->used);
+    enum start_action action = membership_rival_meet(c, &vote->ring, agreed, now);
 
-    if (files_are_disputed(c, &vote->ring) && !ring_runs(c, agreed) &&
-        now < c->life->join_until + MEMBERSHIP_RESUME_WAIT) {
+    if (action == START_WAIT) {
         return; /* its own cluster may yet resume, and then stays */
     }
     membership_disk_resume(c, &vote->ring, now);
-    if (cluster_stays(c, &vote->ring, agreed, now)) {
+    if (action == START_STAY && consensus_outrank(c->consensus, &vote->ring)) {
         return;
     }
     consensus_learn(c->consensus, &vote->ring, agreed, now);
@@ -372,7 +276,7 @@ membership_votes_step(struct membership *c, usec_t now)
     struct consensus_report report = {
         .request = c->ring->draft == 0 ? &v->request : NULL,
         .founds = is_entering && is_current && !c->settings->cluster.witness ? c->ops : NULL,
-        .is_restored = c->saved->is_told && c->self.phase == PHASE_JOINING,
+        .is_restored = c->start->told_at != 0 && c->self.phase == PHASE_JOINING,
         .saved = c->work.votes_saved,
     };
 
@@ -398,7 +302,9 @@ membership_votes_step(struct membership *c, usec_t now)
     v->now = now;
     membership_wake_by(c, consensus_step(c->consensus, &report, now));
     ring_follow(c, now);
-    v->had_majority = v->had_majority || ring_runs(c, status_of(c)->entries);
+    if (!c->start->had_majority && membership_rival_runs(c, status_of(c)->entries)) {
+        membership_start_on_majority(c);
+    }
     draft_step(c, now);
 }
 

@@ -15,15 +15,9 @@ struct membership_votes {
     struct ring_changes request; /* open */
     usec_t request_at;
     usec_t stalled_at; /* since when live voters owe it a decision; 0: they do not */
-    bool had_majority; /* most nodes of its ring have run with it, since this node started */
     usec_t now;        /* of the current call */
 };
 
-/* True if a cluster with these entries is so new that its nodes may be members of a saved ring that
- * have lost their files, and the other members of that ring are only starting. */
-bool membership_votes_is_premature(const struct membership *c, const struct vote_ring *r,
-                                   const struct ring_entries *entries,
-                                   const struct ring_entries *saved, usec_t now);
 /* Adds an entry to the open request. */
 void membership_votes_request(struct membership *c, const struct ring_entry *op, usec_t now);
 /* Drops the open request. */

@@ -73,6 +73,37 @@ restart_time(const struct membership *c, node_id id)
     return swim_member_find(c->swim, id, &m) ? cluster_member_restart_time(m.info) : 0;
 }
 
+/* True if more new nodes want to join than nodes are being replaced. A former member has files. */
+static bool
+newcomer_needs_place(const struct membership *c)
+{
+    int balance = 0;
+
+    for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
+        struct swim_member m;
+
+        if (op->kind != RING_ENTRY_MEMBER || op->weight == 0) {
+            continue;
+        }
+        balance -= op->state == RING_REPLACED;
+        balance += op->state == RING_JOINING && membership_find_live(c, op->node, &m) &&
+                   m.info->first_run >= m.info->nonce;
+    }
+    return balance > 0;
+}
+
+/* Returns when the keys of a node that has been deposed get other owners. */
+static usec_t
+replacement_time(const struct membership *c, node_id id, usec_t since, bool leaves_orphans)
+{
+    usec_t at = since + SETTINGS_LIVE(c->settings->cluster.rereplicate_after) + restart_time(c, id);
+
+    if (!membership_stopped_stays(c, id, leaves_orphans || c->quorum->holds_ring)) {
+        return leaves_orphans || replicas_are_urgent(c) ? since : at;
+    }
+    return c->quorum->holds_ring ? INT64_MAX : membership_stopped_replaced_at(c, at);
+}
+
 /* Deposes dead nodes: the next replica of each key becomes its primary. Starts re-replication
  * after rereplicate_after, or at once if it is urgent. */
 static void
@@ -80,6 +111,7 @@ depose_step(struct membership *c, usec_t now)
 {
     usec_t after = SETTINGS_LIVE(c->settings->cluster.rereplicate_after);
     int leaves_orphans = -1; /* not known yet */
+    bool has_newcomer = !c->quorum->holds_ring && newcomer_needs_place(c);
 
     if (!membership_majority_decides(c, now) || c->self.phase == PHASE_JOINING) {
         return;
@@ -111,28 +143,30 @@ depose_step(struct membership *c, usec_t now)
             membership_request_verdict(c, op, replaces ? RING_REPLACED : RING_SYNCING, now);
         } else if (op->state == RING_JOINING) {
             membership_request_removal(c, op->node, op->stamp + MEMBERSHIP_VERDICT_STEP, now);
-        } else if (op->state == RING_REPLACED || after == 0 ||
-                   membership_stopped_stays(c, op->node, leaves_orphans || c->quorum->holds_ring)) {
+        } else if (op->state == RING_REPLACED || after == 0) {
             continue;
-        } else if (now - since >= after + restart_time(c, op->node) || leaves_orphans ||
-                   replicas_are_urgent(c)) {
+        } else if (membership_is_due(c, replacement_time(c, op->node, since, leaves_orphans), now)) {
             membership_request_verdict(c, op, RING_REPLACED, now);
-        } else {
-            membership_wake_by(c, since + after + restart_time(c, op->node));
+        } else if (has_newcomer && op->weight > 0) {
+            membership_request_verdict(c, op, RING_REPLACED, now);
+            has_newcomer = false;
         }
     }
 }
 
 /* -- removal of dead nodes --------------------------------------------------------------------- */
 
-/* Returns the list. The end of a draft empties it: such nodes may run on the voters' side. */
+/* Returns the list. The return of the voters empties it: such nodes may run on their side. */
 static struct array *
 given_up_get(struct membership *c)
 {
     struct membership_failover *s = c->failover;
 
-    s->given_up.count = s->drafts_ended == c->ring->drafts_ended ? s->given_up.count : 0;
+    if (s->drafts_ended != c->ring->drafts_ended && s->series == c->ring->agreed.founded) {
+        s->given_up.count = 0;
+    }
     s->drafts_ended = c->ring->drafts_ended;
+    s->series = c->ring->agreed.founded;
     return &s->given_up;
 }
 
@@ -228,6 +262,29 @@ entry_is_needless(const struct membership *c, const struct ring_entry *op)
            !cluster_member_is_witness(m.info);
 }
 
+/* Gives up the nodes that a minority has missed for remove_dead_after, as an operator would. With
+ * quorum keys it must not: those nodes may be granting locks behind a partition. */
+static void
+minority_step(struct membership *c, usec_t now)
+{
+    usec_t after = SETTINGS_LIVE(c->settings->cluster.remove_dead_after);
+
+    if (after == 0 || c->majority->state != MAJORITY_NO || c->view->quorum.is_used ||
+        c->life->stage != STOP_NONE || c->self.phase != PHASE_UP) {
+        return;
+    }
+    for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
+        usec_t since = op->kind == RING_ENTRY_MEMBER && op->node != c->self.id
+                           ? membership_gone_since(c, op->node, now)
+                           : INT64_MAX;
+
+        if (since != INT64_MAX &&
+            membership_is_due(c, since + after + restart_time(c, op->node), now)) {
+            (void)membership_list_put(c, given_up_get(c), op->node);
+        }
+    }
+}
+
 /* Takes members off the ring that have been dead for remove_dead_after, or are needless. */
 static void
 forget_step(struct membership *c, usec_t now)
@@ -249,7 +306,7 @@ forget_step(struct membership *c, usec_t now)
                            : INT64_MAX;
 
         if ((since < now - after - restart_time(c, op->node) &&
-             !membership_stopped_stays(c, op->node, c->view->orphans)) ||
+             !(c->quorum->holds_ring && membership_stopped_stays(c, op->node, true))) ||
             (since < now && entry_is_needless(c, op))) {
             (void)membership_list_put(c, &gone, op->node);
         }
@@ -326,6 +383,7 @@ membership_failover_step(struct membership *c, usec_t now)
         depose_step(c, now);
         lost_step(c, now);
         forget_step(c, now);
+        minority_step(c, now);
     }
     membership_facts_step(c, now);
     resync_step(c, now);

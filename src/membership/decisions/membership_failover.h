@@ -7,6 +7,7 @@
 struct membership_failover {
     struct array given_up; /* node_id: by an operator, but still in the ring */
     uint64_t drafts_ended; /* membership_ring.drafts_ended, for that list */
+    uint64_t series;       /* vote_ring.founded, likewise */
     usec_t resync_next, forget_next, forget_spread;
 };
 

@@ -138,7 +138,7 @@ entry_is_kept(const struct membership *c)
 static bool
 offers_are_due(const struct membership *c)
 {
-    return c->anti_entropy->unverified && membership_self_entry(c) &&
+    return c->anti_entropy->has_offers && membership_self_entry(c) &&
            membership_others_serve(c) && (c->life->stage == STOP_DRAINING || !keeps_records(c));
 }
 
@@ -189,8 +189,13 @@ entry_can_go(const struct membership *c)
 
     for (uint16_t i = 0; v->replicas > 1 && !v->minority && i < v->count; i++) {
         if (node_stays(c, &v->node[i])) {
-            return c->self.weight > 0 ? !membership_stopped_stays(c, c->self.id, false)
-                                      : c->settings->cluster.witness;
+            /* The ring could not go on without the last copies of quorum keys. */
+            bool is_needed = v->quorum.is_used && !v->orphans && membership_stopped_most_go_on(c) &&
+                             has_last_copies(c);
+
+            return c->self.weight > 0
+                       ? is_needed || !membership_stopped_stays(c, c->self.id, false)
+                       : c->settings->cluster.witness;
         }
     }
     return false;
@@ -235,8 +240,12 @@ last_offers_are_due(struct membership *c, usec_t now)
                       !c->change->has_drained;
     bool may_have = c->life->stage == STOP_DRAINING ? is_deposed : own && c->view->fallback;
 
-    if (!may_have || !membership_others_serve(c) || c->view->keeps_keys) {
+    if (!may_have || !membership_others_serve(c)) {
         return false;
+    }
+    if (c->view->keeps_keys) {
+        return (c->out.view_stale || (c->view->parts && c->work.parted != c->view->ring_number)) &&
+               transfer_awaits(c, UNFINISHED_OFFERS, now);
     }
     if ((c->life->stage == STOP_DRAINING || c->view->orphans) && !c->leave->offers_last &&
         transfer_may_go_on(c, now)) {

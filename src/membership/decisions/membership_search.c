@@ -75,11 +75,14 @@ former_update(struct membership *c)
     struct isolation *s = &c->search->isolation;
     const struct view *v = c->view;
 
+    /* A stop that has become a drain announces its return all the same. */
+    bool is_for_good = v->drains && cluster_member_restart_time(&c->self) == 0;
+
     if (misses_former(c)) {
         return;
     }
     s->former_count = 0;
-    for (unsigned i = 0; !v->drains && i < v->count && s->former_count < ISOLATION_PEERS; i++) {
+    for (unsigned i = 0; !is_for_good && i < v->count && s->former_count < ISOLATION_PEERS; i++) {
         const struct view_node *n = &v->node[(v->self + i) % v->count];
 
         if (!view_node_is_replaced(n)) {

@@ -3,7 +3,7 @@
 #include "membership/gossip/membership_send.h"
 #include "membership/knowledge/membership_others.h"
 #include "membership/knowledge/membership_rings.h"
-#include "membership/knowledge/membership_saved.h"
+#include "membership/knowledge/membership_start.h"
 
 /* For the profile "lan"; see membership_scale(). */
 #define ASK_EVERY (5 * USEC_PER_MSEC) /* retry interval */
@@ -110,7 +110,7 @@ must_confirm(const struct membership *c, bool was_away, const struct swim_member
 {
     /* After an outage, a node that still seems to be starting may have begun to serve as well. */
     return m->state < MEMBER_DEAD &&
-           (m->info->phase != PHASE_JOINING || (c->saved->is_told && was_away)) &&
+           (m->info->phase != PHASE_JOINING || (c->start->told_at != 0 && was_away)) &&
            m->info->phase != PHASE_LEFT && !joins_beside(c, m->info);
 }
 

@@ -34,6 +34,7 @@ view_cares(const struct membership *c, const struct member_info *m)
            cluster_config_diff(&old->asks, &m->asks) != 0 || old->unsaved != m->unsaved ||
            old->rights != m->rights || old->operators != m->operators || old->guards != m->guards ||
            old->first_run != m->first_run || (c->view->is_reshaping && old->ready != m->ready) ||
+           ((old->ring_ops ^ m->ring_ops) & CLUSTER_START_BITS) != 0 ||
            strcmp(old->host, m->host) != 0 || strcmp(old->zone, m->zone) != 0 ||
            strcmp(old->name, m->name) != 0 || strcmp(old->release, m->release) != 0;
 }
@@ -125,7 +126,7 @@ membership_announce(struct membership *c, usec_t now)
 void
 membership_announce_ring(struct membership *c, usec_t now)
 {
-    c->self.ring_ops = ring_entries_count(c->ops);
+    c->self.ring_ops = ring_entries_count(c->ops) | (c->self.ring_ops & CLUSTER_START_BITS);
     c->self.ring_digest = c->digest;
     membership_announce(c, now);
 }
@@ -133,7 +134,7 @@ membership_announce_ring(struct membership *c, usec_t now)
 void
 membership_announce_caught_up(struct membership *c, usec_t now)
 {
-    c->self.ring_ops = ring_entries_count(c->ops) | CLUSTER_CAUGHT_UP;
+    c->self.ring_ops = ring_entries_count(c->ops) | (c->self.ring_ops & CLUSTER_START_BITS) | CLUSTER_CAUGHT_UP;
     c->self.ring_digest = c->digest;
     membership_announce(c, now);
 }

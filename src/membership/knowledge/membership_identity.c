@@ -1,5 +1,6 @@
 #include "membership/knowledge/membership_identity.h"
 #include "base/hash.h"
+#include "cluster/start_plan.h"
 #include "membership/knowledge/membership_life.h"
 #include "membership/knowledge/membership_ring.h"
 #include "membership/knowledge/membership_saved.h"
@@ -293,7 +294,7 @@ sender_is_remnant(const struct membership *c, node_id id, const struct sender *s
     return s->is_isolated && s->rank > 1 && saved != 0 && s->cluster != saved &&
            !ring_entries_find(c->saved->rings.used, id) &&
            !consensus_status(c->consensus)->has_majority &&
-           now < c->life->join_until + MEMBERSHIP_RESUME_WAIT;
+           now < c->life->join_until + START_DISPUTES;
 }
 
 node_id

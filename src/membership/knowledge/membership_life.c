@@ -48,7 +48,6 @@ void
 membership_life_on(struct membership *c, enum life_event event)
 {
     c->life->stops_early |= c->life->state == LIFE_JOINING && event >= LIFE_ON_ANNOUNCE;
-    c->life->served = event == LIFE_ON_SERVE ? SERVED_HERE : c->life->served;
     state_enter(c, states[c->life->state].next[event]);
 }
 
@@ -72,12 +71,6 @@ void
 membership_life_on_state(struct membership *c)
 {
     c->life->has_met = true;
-}
-
-void
-membership_life_on_merge(struct membership *c)
-{
-    c->life->served = c->life->served == SERVED_NEVER ? SERVED_NEVER : SERVED_ELSEWHERE;
 }
 
 void

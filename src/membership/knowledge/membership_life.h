@@ -6,8 +6,6 @@
 #pragma once
 #include "membership/knowledge/membership_ring.h"
 
-#define MEMBERSHIP_RESUME_WAIT (60 * USEC_PER_SEC) /* for most nodes of a stopped cluster */
-
 /* A stop only moves down this list, and can end in any stage. */
 enum stop_stage { STOP_NONE, STOP_ANNOUNCED, STOP_KEEPING, STOP_DRAINING };
 
@@ -37,7 +35,6 @@ struct membership_life {
     bool has_left;         /* its stop has ended; the last live node needs no stage for that */
     usec_t exit_at;        /* ... and the other nodes have heard of it by then */
     enum life_reach reach;
-    enum { SERVED_NEVER, SERVED_ELSEWHERE, SERVED_HERE } served; /* in this run; in which cluster */
     bool has_met;       /* another node's full state has arrived */
     usec_t join_until;  /* it waits for its seeds until then */
     usec_t taken_until; /* until then, another live node is assumed to have this id */
@@ -56,8 +53,6 @@ void membership_life_end(struct membership *c, usec_t now);
 void membership_life_end_alone(struct membership *c, usec_t now);
 /* Another node's full state has arrived. */
 void membership_life_on_state(struct membership *c);
-/* This node goes over to another cluster. */
-void membership_life_on_merge(struct membership *c);
 /* A live node that started earlier has this node's id. */
 void membership_life_on_conflict(struct membership *c, usec_t now);
 void membership_life_set_reach(struct membership *c, enum life_reach reach);

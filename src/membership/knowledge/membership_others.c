@@ -63,6 +63,19 @@ membership_others_compare(const struct membership *c)
 }
 
 bool
+membership_others_hide(const struct membership *c)
+{
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
+        const struct ring_entry *op = membership_entry(c, m.info->id);
+
+        if (cluster_member_hides(m.info) && cluster_entry_is_serving(op) && other_runs(c, op)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
 membership_others_ready(const struct membership *c)
 {
     if (c->view->next_ring_id == c->view->ring_id) {

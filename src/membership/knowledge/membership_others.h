@@ -17,6 +17,8 @@ bool membership_others_drain(const struct membership *c);
 bool membership_others_join(const struct membership *c);
 /* True if another primary compares its replicas, or copies further ones. */
 bool membership_others_compare(const struct membership *c);
+/* True if another primary has yet to offer its restored records above level one. */
+bool membership_others_hide(const struct membership *c);
 /* True if all other live nodes of the next ring have finished their resync for it, and no failover
  * is due. */
 bool membership_others_ready(const struct membership *c);

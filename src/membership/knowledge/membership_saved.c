@@ -1,24 +1,12 @@
 #include "membership/knowledge/membership_saved.h"
 #include "membership/knowledge/membership_ring.h"
 
-bool
+void
 membership_saved_read(struct membership *c, const struct gossip_message *m)
 {
-    struct membership_saved *s = c->saved;
-
-    if (m->kind != GOSSIP_DIGEST) {
-        return membership_rings_add(c, &s->rings, m);
+    if (!membership_rings_add(c, &c->saved->rings, m) && !saved_run_read(&c->saved->run, m)) {
+        metric_add(c->metrics, M_MALLOC_FAILS, 1);
     }
-    if (m->digest == MEMBERSHIP_HANDED_OVER) {
-        s->has_handed_over = true;
-    } else if (m->digest == MEMBERSHIP_SEEDS) {
-        s->seeds = (uint32_t)~m->ring_digest;
-    } else if (m->digest == MEMBERSHIP_OWES_REPAIR) {
-        s->owes_repair = true;
-    } else {
-        return false;
-    }
-    return true;
 }
 
 /* Returns NULL if out of memory. */
@@ -46,6 +34,7 @@ membership_saved_finish(struct membership *c, node_id id)
     struct membership_saved *s = c->saved;
 
     s->has_records = true;
+    s->id = id;
     s->was_out = ring_plan_size(s->rings.used) > 0 &&
                  !membership_entry_is_held(ring_entries_find(s->rings.used, id));
     view_free(s->view);
@@ -62,12 +51,7 @@ membership_saved_forget(struct membership *c)
         return false;
     }
     membership_rings_fini(&c->saved->rings);
+    saved_run_fini(&c->saved->run);
     *c->saved = (struct membership_saved){ .rings = none, .view = c->saved->view };
     return true;
-}
-
-void
-membership_saved_on_told(struct membership *c)
-{
-    c->saved->is_told = true;
 }

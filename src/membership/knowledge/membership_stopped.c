@@ -1,39 +1,69 @@
 #include "membership/knowledge/membership_stopped.h"
 #include "membership/knowledge/membership_deadline.h"
+#include "membership/knowledge/membership_life.h"
+#include "membership/knowledge/membership_others.h"
 #include "membership/knowledge/membership_ring.h"
 #include "node/core/node.h"
 #include "settings/write_level.h"
+
+#include <math.h>
 #include "store/store_admin.h"
 #include "store/store_pools.h"
 
 #include <string.h>
 
 #define FILL_MAX     0.8                   /* of a limit: the nodes' shares are not equal */
-#define FULL_RESTART (600 * USEC_PER_SEC)  /* the least time to announce without room */
+#define SERIES_PAUSE (5 * USEC_PER_SEC)    /* then refused locks count more than a shutdown */
 #define SERIES_GAP   (3600 * USEC_PER_SEC) /* a stop this long ago is not of the same shutdown */
 
-/* True if the nodes that keep running can store all keys. This node's fill stands for theirs. */
-static bool
-others_have_room(const struct membership *c)
+/* Returns by which factor the nodes that keep running would fill up with all keys. */
+static double
+growth_of(const struct membership *c, const struct view *v)
 {
-    const struct pools *pools = settings_pools(c->settings);
-    struct store_stats s = { .limit = 1 };
     double all = 0, room = 0;
 
-    for (const struct view_node *n = c->view->node; n < c->view->node + c->view->count; n++) {
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
         bool stops = n->info.id == c->self.id ? c->deadline->at != 0 : view_node_steps_down(n);
 
-        if (n->state < MEMBER_DEAD && (n->info.features & CLUSTER_PARTIAL) != 0) {
-            return false;
-        }
         all += n->in_ring ? n->info.weight : 0;
         room += n->in_next && n->state < MEMBER_DEAD && !stops ? FILL_MAX * n->info.weight : 0;
     }
+    return room > 0 ? all / room : HUGE_VAL;
+}
+
+/* True if they can store the keys above level one, each pool within its reserve. This node's fill
+ * stands for theirs. */
+static bool
+others_have_room_above_one(const struct membership *c, double growth)
+{
+    const struct pools *pools = settings_pools(c->settings);
+    struct store_stats s = { .limit = 1 };
+    double bytes = 0;
+
     for (unsigned id = 0; c->node && pools && id < pools->id_count; id++) {
         struct store_pool_stats p = store_pool_stats(c->node->store, id);
+        double size = (double)(p.memory_bytes + p.flash_bytes);
 
-        if (p.reserve_bytes > 0 &&
-            (double)(p.memory_bytes + p.flash_bytes) * all > (double)p.reserve_bytes * room) {
+        if (p.reserve_bytes > 0 && size * growth > (double)p.reserve_bytes) {
+            return false;
+        }
+    }
+    if (c->node && SETTINGS_LIVE(c->settings->cluster.write_level) != WRITE_LEVEL_ONE) {
+        store_get_stats(c->node->store, &s);
+        bytes = (double)(s.pages_bytes + s.table_bytes);
+    }
+    return growth < HUGE_VAL && bytes * growth <= (double)s.limit;
+}
+
+/* The same for all keys. */
+static bool
+others_have_room(const struct membership *c)
+{
+    double growth = growth_of(c, c->view);
+    struct store_stats s = { .limit = 1 };
+
+    for (const struct view_node *n = c->view->node; n < c->view->node + c->view->count; n++) {
+        if (n->state < MEMBER_DEAD && (n->info.features & CLUSTER_PARTIAL) != 0) {
             return false;
         }
     }
@@ -41,7 +71,42 @@ others_have_room(const struct membership *c)
         store_get_stats(c->node->store, &s);
     }
     return (view_is_serving(c->view) || c->deadline->at != 0) && /* else it may lack its share */
-           (double)(s.pages_bytes + s.table_bytes) * all <= (double)s.limit * room;
+           others_have_room_above_one(c, growth) &&
+           (double)(s.pages_bytes + s.table_bytes) * growth <= (double)s.limit;
+}
+
+/* The nodes of the current ring that own keys, and have not been replaced. */
+struct census {
+    unsigned placed;
+    unsigned staying; /* they serve, and have announced no stop */
+};
+
+static struct census
+census_take(const struct membership *c)
+{
+    struct census sum = { 0 };
+
+    for (const struct view_node *n = c->view->node; n < c->view->node + c->view->count; n++) {
+        bool stops = n->info.id == c->self.id ? c->deadline->at != 0
+                                              : n->info.phase == PHASE_DRAINING;
+
+        if (n->in_ring && n->in_next && n->info.weight > 0) {
+            sum.placed++;
+            sum.staying += n->serving && n->state < MEMBER_DEAD && !stops;
+        }
+    }
+    return sum;
+}
+
+/* True if the nodes that stay are too few for any quorum key. A drain would leave them the only
+ * copies, whereas most replicas can return after a shutdown, whichever machine fails to boot. */
+static bool
+quorum_needs_places(const struct membership *c)
+{
+    struct census n = census_take(c);
+
+    return c->view->quorum.is_used && c->view->quorum.owners_max == 0 && c->view->replicas > 2 &&
+           n.placed > 2 && 2 * n.staying <= c->view->replicas;
 }
 
 /* True if several nodes are stopped, or one has been absent since all were. A node that has lost
@@ -89,13 +154,51 @@ membership_stopped_stays(const struct membership *c, node_id id, bool has_orphan
     bool is_fallback =
         id == c->self.id && c->view->orphans && write_level_may_exceed_one(c->settings);
 
-    return series_goes_on(c) && (is_fallback || !others_have_room(c));
+    return series_goes_on(c) && (is_fallback || quorum_needs_places(c) || !others_have_room(c));
+}
+
+bool
+membership_stopped_most_go_on(const struct membership *c)
+{
+    struct census n = census_take(c);
+
+    return 2 * n.staying > n.placed;
+}
+
+usec_t
+membership_stopped_replaced_at(const struct membership *c, usec_t regular)
+{
+    struct census n = census_take(c);
+    usec_t last_stop = 0;
+
+    if (2 * n.staying < n.placed) {
+        return INT64_MAX;
+    }
+    if (!membership_ring_lacks_quorum(c, false) ||
+        !others_have_room_above_one(c, growth_of(c, c->view))) {
+        return regular;
+    }
+    for (const struct view_node *m = c->view->node; m < c->view->node + c->view->count; m++) {
+        if (m->in_ring && m->state >= MEMBER_DEAD && m->info.nonce == 0) {
+            return regular; /* the cluster is starting */
+        }
+        last_stop = m->state >= MEMBER_DEAD && m->since > last_stop ? m->since : last_stop;
+    }
+    return last_stop + SERIES_PAUSE < regular ? last_stop + SERIES_PAUSE : regular;
+}
+
+bool
+membership_stopped_parts(const struct membership *c, const struct view *v)
+{
+    return c->life->stage == STOP_KEEPING && !view_is_serving(v) && v->orphans && v->fallback &&
+           write_level_may_exceed_one(c->settings) &&
+           others_have_room_above_one(c, growth_of(c, v));
 }
 
 uint64_t
 membership_stopped_restart_bits(const struct membership *c)
 {
-    uint64_t least = cluster_restart_bits(others_have_room(c) ? USEC_PER_SEC : FULL_RESTART);
+    uint64_t least = cluster_restart_bits(USEC_PER_SEC);
 
     return c->settings->disk.data_dir[0] && least > c->work.restart ? least : c->work.restart;
 }

@@ -2,14 +2,21 @@
  * membership_stopped.h - decides whether stopped nodes with data directories keep their places.
  *
  * No node can tell a scale-down from the first stops of a shutdown. If the ring shrank with each,
- * the last nodes would evict what the disks have kept. So it gives up several stopped nodes only if
- * the others have room for their keys. Without room, a single one is replaced late.
+ * the last nodes would evict what the disks have kept. So several stopped nodes keep their places
+ * unless the others have room for their keys. They hand over the keys above level one all the same,
+ * and are replaced later if most members go on serving.
  */
 #pragma once
-#include "membership/shared/membership_outbox.h"
+#include "membership/shared/membership_state.h"
 
-/* True if that node, which may be this one, stops or has stopped and must keep its place.
+/* True if that node, which may be this one, stops or has stopped and must keep its place for now.
  * has_orphans: some keys may be only on nodes that do not serve. */
 bool membership_stopped_stays(const struct membership *c, node_id id, bool has_orphans);
+/* True if most nodes of the ring serve, and have announced no stop. */
+bool membership_stopped_most_go_on(const struct membership *c);
+/* Returns when such a node is replaced, or INT64_MAX. regular: the end of rereplicate_after. */
+usec_t membership_stopped_replaced_at(const struct membership *c, usec_t regular);
+/* Returns view->parts for this node, which keeps its place. */
+bool membership_stopped_parts(const struct membership *c, const struct view *v);
 /* Returns the cluster_restart_bits() of this node's temporary stop; not 0 with a data directory. */
 uint64_t membership_stopped_restart_bits(const struct membership *c);

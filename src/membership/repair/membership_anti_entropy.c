@@ -1,8 +1,9 @@
 #include "membership/repair/membership_anti_entropy.h"
 #include "membership/gossip/membership_barrier.h"
 #include "membership/gossip/membership_members.h"
+#include "membership/knowledge/membership_others.h"
 #include "membership/knowledge/membership_ring.h"
-#include "membership/knowledge/membership_saved.h"
+#include "membership/knowledge/membership_start.h"
 #include "settings/write_level.h"
 #include <assert.h>
 
@@ -123,6 +124,8 @@ membership_anti_entropy_on_resync(struct membership *c, usec_t now)
 {
     assert(c->self.phase == PHASE_SYNCING);
     c->anti_entropy->misses_some = false;
+    c->anti_entropy->has_priority_at = 0;
+    c->anti_entropy->haste = HASTE_NONE;
     membership_anti_entropy_request(c, REASON_RESYNC, now);
 }
 
@@ -138,7 +141,19 @@ membership_anti_entropy_on_levels(struct membership *c)
 void
 membership_anti_entropy_on_catch_up(struct membership *c)
 {
-    c->anti_entropy->caught_up = c->anti_entropy->copied;
+    c->anti_entropy->caught_up = c->anti_entropy->copied || c->anti_entropy->part == VIEW_PART_REST;
+}
+
+void
+membership_anti_entropy_on_takeover(struct membership *c)
+{
+    c->anti_entropy->haste = c->anti_entropy->copied ? HASTE_NONE : HASTE_AWAITS_OFFERS;
+}
+
+void
+membership_anti_entropy_on_doubts(struct membership *c)
+{
+    c->anti_entropy->ring_missed = c->out.view_stale = true;
 }
 
 bool
@@ -164,12 +179,18 @@ round_end(struct membership *c, usec_t now)
 {
     struct membership_anti_entropy *s = c->anti_entropy;
 
-    c->out.view_stale = s->has_judged = true;
+    c->out.view_stale = true;
+    if (!s->has_skipped) {
+        membership_start_on_round(c);
+    }
     if (s->part == VIEW_PART_PRIORITY) {
+        s->has_priority_at = s->has_priority_at != 0 ? s->has_priority_at : now;
         s->part = VIEW_PART_REST;
         s->copy_round++;
         return;
     }
+    s->caught_up &= s->copied;
+    s->haste = s->haste == HASTE_AWAITS_NOTES ? HASTE_NONE : s->haste;
     s->copied = true;
     s->misses_some = s->fills = false;
     c->self.ready = c->view->next_ring_id;
@@ -197,6 +218,7 @@ membership_anti_entropy_on_progress(struct membership *c, const struct membershi
         s->had_gap |= has_missed;
     }
     s->unverified = work->unverified != 0;
+    s->has_offers = s->unverified && work->all_hidden == 0;
     invariants_check(c);
 }
 
@@ -220,12 +242,32 @@ old_nodes_ask(struct membership *c)
     c->out.view_stale |= has_old;
 }
 
+/* Ends the wait for the offers once all primaries have compared. */
+static void
+haste_step(struct membership *c, usec_t now)
+{
+    struct membership_anti_entropy *s = c->anti_entropy;
+    usec_t heard_at = c->ring->changed_at + membership_scale(c, MEMBERSHIP_NEWS_FRESH);
+
+    if (s->haste != HASTE_AWAITS_OFFERS || s->misses_some || c->out.view_stale) {
+        return;
+    }
+    if (!s->unverified) {
+        s->haste = HASTE_NONE;
+        c->out.view_stale = true;
+    } else if (!membership_others_compare(c) && membership_is_due(c, heard_at, now)) {
+        s->haste = HASTE_AWAITS_NOTES;
+        membership_anti_entropy_request(c, REASON_MISSED_WRITES, now);
+    }
+}
+
 void
-membership_anti_entropy_step(struct membership *c, bool is_degraded)
+membership_anti_entropy_step(struct membership *c, bool is_degraded, usec_t now)
 {
     struct membership_anti_entropy *s = c->anti_entropy;
 
     s->merges &= is_degraded;
+    haste_step(c, now);
     if (s->owes_request) {
         old_nodes_ask(c);
     }
@@ -234,7 +276,10 @@ membership_anti_entropy_step(struct membership *c, bool is_degraded)
     } else if (s->was_away && view_is_serving(c->view) && !view_has_past(c->view) &&
                !s->unverified) {
         s->was_away = false;
-        c->out.view_stale = s->has_judged = true;
+        c->out.view_stale = true;
+    }
+    if (view_is_serving(c->view) && !view_has_past(c->view) && !s->has_offers && !s->misses_some) {
+        membership_start_on_round(c); /* it has no record left to judge */
     }
     if (s->had_gap && membership_anti_entropy_is_verified(c)) {
         s->had_gap = false;
@@ -260,7 +305,7 @@ membership_anti_entropy_may_lack_writes(const struct membership *c)
     bool has_offered = (s->copied || s->part == VIEW_PART_REST) && !s->has_skipped;
 
     return s->ring_missed || c->view->past_lost || (s->misses_some && s->part != VIEW_PART_REST) ||
-           (s->was_away && s->unverified && !has_offered);
+           (s->was_away && s->has_offers && !has_offered);
 }
 
 bool
@@ -448,7 +493,7 @@ resync_instruct(struct membership *c, struct view *v)
     v->copies = (v->lacks || v->fills) && !membership_barrier_is_open(c) && !view_has_past(v)
                     ? s->copy_round
                     : 0;
-    s->has_skipped |= v->orphans;
+    s->has_skipped |= v->orphans && !view_is_serving(v);
     v->part = v->copies != 0 ? s->part : VIEW_PART_WHOLE;
     v->copies_all = s->misses_some;
     if (v->lacks) {
@@ -463,8 +508,7 @@ membership_anti_entropy_instruct(struct membership *c, struct view *v)
 {
     const struct membership_anti_entropy *s = c->anti_entropy;
 
-    v->saved = c->saved->view;
-    v->has_handed_over = v->saved && c->saved->has_handed_over && !s->has_judged;
+    v->restored.awaits_offers = s->haste != HASTE_NONE;
     v->was_away = s->was_away;
     v->has_missed = s->was_away || s->had_gap;
     /* A former primary that lacks the ring would leave out the keys that it is about to lose. */

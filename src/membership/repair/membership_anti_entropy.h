@@ -22,10 +22,18 @@ struct membership_anti_entropy {
     bool copied;            /* the resync for the current view is complete */
     bool caught_up;         /* the barrier after the resync has begun; it drains writes in flight */
     bool owns_orphans;      /* only a resyncing node may have some of its keys */
+    /* A takeover before the keys at level one are compared. */
+    usec_t has_priority_at; /* when its resync first had the other keys; 0: not yet */
+    enum {
+        HASTE_NONE,
+        HASTE_AWAITS_OFFERS, /* the former primaries have the newer values */
+        HASTE_AWAITS_NOTES,  /* ... or have evicted them before their offer */
+    } haste;
+
     /* The records. */
     bool unverified;  /* the store has such records */
+    bool has_offers;  /* ... and some of them are not hidden */
     bool has_skipped; /* in this round, some had no serving owner to be offered to */
-    bool has_judged;  /* all those of its last run above level one have had a verdict */
     bool was_away;    /* they may predate the time when this node began to serve */
     bool had_gap;     /* they may predate missed updates */
     bool merges;      /* it has met another cluster, and is not in sync with it yet */
@@ -49,6 +57,10 @@ void membership_anti_entropy_request(struct membership *c, enum membership_reaso
 void membership_anti_entropy_on_resync(struct membership *c, usec_t now);
 void membership_anti_entropy_on_catch_up(struct membership *c);
 void membership_anti_entropy_on_demoted(struct membership *c);
+/* Its own entry lets it serve after a resync, which may be incomplete. */
+void membership_anti_entropy_on_takeover(struct membership *c);
+/* It is about to resume, and the next view has to hide the doubtful records. */
+void membership_anti_entropy_on_doubts(struct membership *c);
 /* The write levels have changed: this node fetches the copies that it has done without. */
 void membership_anti_entropy_on_levels(struct membership *c);
 /* Returns true if its demotion needs no resync: it has all writes, and stays a replica. */
@@ -57,7 +69,7 @@ bool membership_anti_entropy_stays_current(struct membership *c);
 void membership_anti_entropy_on_progress(struct membership *c,
                                          const struct membership_progress *work, usec_t now);
 /* Forgets an absence or a gap once no record from before it is left to verify. */
-void membership_anti_entropy_step(struct membership *c, bool is_degraded);
+void membership_anti_entropy_step(struct membership *c, bool is_degraded, usec_t now);
 /* True if the store has no unverified records, and no
  * comparison or ownership walk is due or running. */
 bool membership_anti_entropy_is_verified(const struct membership *c);

@@ -26,19 +26,16 @@ membership_coverage_on_foreign_records(struct membership *c)
     c->out.view_stale = true;
 }
 
-bool
-membership_coverage_message(const struct membership *c, struct gossip_message *ret)
+void
+membership_coverage_save(const struct membership *c, struct saved_run *next)
 {
     const struct membership_coverage *s = c->coverage;
 
-    *ret = (struct gossip_message){
-        .kind = GOSSIP_DIGEST,
-        .digest = (uint64_t)membership_clock_past(c, s->degraded.clear_at),
-        .ring_digest = s->uncovered.is_open
-                           ? (uint64_t)membership_clock_past(c, s->uncovered.clear_at)
-                           : INT64_MAX,
-    };
-    return s->degraded.is_open;
+    if (s->degraded.is_open) {
+        next->whole_at = membership_clock_past(c, s->degraded.clear_at);
+        next->covered_at =
+            s->uncovered.is_open ? membership_clock_past(c, s->uncovered.clear_at) : INT64_MAX;
+    }
 }
 
 void
@@ -133,7 +130,7 @@ membership_coverage_step(struct membership *c, usec_t now)
     if (s->clustered_at == 0 || s->clustered_at == INT64_MAX) {
         s->clustered_at = clustered_since(c, now);
     }
-    membership_anti_entropy_step(c, s->degraded.is_open);
+    membership_anti_entropy_step(c, s->degraded.is_open, now);
     keeps = now - s->degraded.cause_at < KEEP_AFTER;
     c->out.view_stale |= keeps != s->keeps_deletions;
     s->keeps_deletions = keeps;
@@ -152,7 +149,7 @@ node_known_as(const struct membership *c, node_id id)
     uint16_t at = view_find(c->view, id);
 
     if (c->self.phase == PHASE_JOINING || (at == VIEW_NO_NODE && c->anti_entropy->was_away)) {
-        return cluster_entry_is_serving(saved) && !c->saved->owes_repair
+        return cluster_entry_is_serving(saved) && !c->saved->run.owes_repair
                    ? saved->run + (uint64_t)saved->stamp
                    : 0;
     }
@@ -163,12 +160,14 @@ node_known_as(const struct membership *c, node_id id)
 static bool
 repair_is_owed(const struct membership *c, const struct view_node *n)
 {
-    uint16_t at = view_find(c->view, n->info.id);
+    const struct view_node *before = view_find_node(c->view, n->info.id);
+    bool was_behind = before != NULL && before->is_behind;
 
     if (!view_is_serving(c->view)) {
-        return membership_anti_entropy_returns_beside(c->view, n);
+        return membership_anti_entropy_returns_beside(c->view, n) ||
+               (c->anti_entropy->haste != HASTE_NONE && was_behind);
     }
-    return c->anti_entropy->misses_some && at != VIEW_NO_NODE && c->view->node[at].is_behind;
+    return c->anti_entropy->misses_some && was_behind;
 }
 
 /* Returns has_stayed of the node so far. */

@@ -4,6 +4,7 @@
  * The views tell the workers those times, and which nodes are behind (resync/repair.h).
  */
 #pragma once
+#include "membership/knowledge/saved_run.h"
 #include "membership/shared/membership_outbox.h"
 
 /* A period in which nodes may miss writes. It lasts a moment longer than its cause, because a
@@ -33,8 +34,8 @@ void membership_coverage_on_records(struct membership *c, usec_t sure_until, use
 void membership_coverage_on_foreign_records(struct membership *c);
 void membership_coverage_on_entry(struct membership *c, const struct ring_entry *was,
                                   const struct ring_entry *is, usec_t now);
-/* Makes the GOSSIP_DIGEST for the saved ring. Returns false unless the cluster is degraded. */
-bool membership_coverage_message(const struct membership *c, struct gossip_message *ret);
+/* Sets since when the cluster is degraded, if it is. */
+void membership_coverage_save(const struct membership *c, struct saved_run *next);
 /* Tracks whether the cluster is degraded. */
 void membership_coverage_step(struct membership *c, usec_t now);
 /* Marks the nodes that were out while this one served, or have changed since it was last in sync

@@ -3,28 +3,12 @@
 #include "membership/knowledge/membership_saved.h"
 #include "membership/repair/membership_anti_entropy.h"
 
-/* A saved word of groups is a GOSSIP_DIGEST with this plus its index as digest. Release 0.2.0
- * takes that for a time, and ignores it as too late. */
-#define SAVED_WORD (MEMBERSHIP_CLEAN_STOP - VIEW_QUORUM_WORDS)
-
-bool
-membership_former_keys_read(struct membership *c, const struct gossip_message *m)
+void
+membership_former_keys_restore(struct membership *c, const uint64_t groups[VIEW_QUORUM_WORDS])
 {
-    if (m->digest < SAVED_WORD || m->digest - SAVED_WORD >= VIEW_QUORUM_WORDS) {
-        return false;
+    for (unsigned w = 0; w < VIEW_QUORUM_WORDS; w++) {
+        c->former_keys->groups[w] |= groups[w];
     }
-    c->former_keys->groups[m->digest - SAVED_WORD] |= m->ring_digest;
-    return true;
-}
-
-bool
-membership_former_keys_message(const struct membership *c, unsigned word,
-                               struct gossip_message *ret)
-{
-    *ret = (struct gossip_message){ .kind = GOSSIP_DIGEST,
-                                    .digest = SAVED_WORD + word,
-                                    .ring_digest = c->former_keys->groups[word] };
-    return ret->ring_digest != 0;
 }
 
 /* True if the ring has changed in order, and all members serve. Each has then copied its keys. */
@@ -47,7 +31,7 @@ membership_former_keys_on_view(struct membership *c, struct view *v, usec_t now)
     const struct view *saved = s->ignores_saved ? NULL : c->saved->view;
 
     v->former_since = change_is_complete(c, v) ? now : c->view->former_since;
-    v->has_drained = saved && c->saved->has_handed_over &&
+    v->has_drained = saved && c->saved->run.has_handed_over &&
                      (saved->self == VIEW_NO_NODE || !saved->node[saved->self].in_next);
     if (saved && ring_points(v->ring) > 0) {
         view_quorum_differ(s->groups, v, saved);

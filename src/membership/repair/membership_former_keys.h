@@ -19,11 +19,8 @@ struct membership_former_keys {
     uint64_t new_primaries[VIEW_QUORUM_WORDS]; /* the others have had one primary all the time */
 };
 
-/* Takes a GOSSIP_DIGEST of the saved ring. Returns false if it is of another kind. */
-bool membership_former_keys_read(struct membership *c, const struct gossip_message *m);
-/* Makes such a message, for a word below VIEW_QUORUM_WORDS. Returns false if it says nothing. */
-bool membership_former_keys_message(const struct membership *c, unsigned word,
-                                    struct gossip_message *ret);
+/* Takes the groups that were saved with the ring. */
+void membership_former_keys_restore(struct membership *c, const uint64_t groups[VIEW_QUORUM_WORDS]);
 /* Updates a view that is about to replace c->view, after its lag is known. */
 void membership_former_keys_on_view(struct membership *c, struct view *v, usec_t now);
 /* No node lacks a write of this one any more, or it has no records. */

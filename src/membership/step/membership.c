@@ -7,7 +7,6 @@
 #include "membership/decisions/membership_config.h"
 #include "membership/decisions/membership_failover.h"
 #include "membership/decisions/membership_leave.h"
-#include "membership/decisions/membership_restore.h"
 #include "membership/decisions/membership_rights.h"
 #include "membership/decisions/membership_search.h"
 #include "membership/decisions/membership_self.h"
@@ -20,6 +19,7 @@
 #include "membership/knowledge/membership_identity.h"
 #include "membership/knowledge/membership_life.h"
 #include "membership/knowledge/membership_ring.h"
+#include "membership/knowledge/membership_start.h"
 #include "membership/repair/membership_anti_entropy.h"
 #include "membership/repair/membership_coverage.h"
 #include "membership/repair/membership_stand_in.h"
@@ -298,7 +298,7 @@ void
 membership_locked_out(struct membership *c, usec_t now, struct membership_out *out)
 {
     membership_begin(c);
-    membership_restore_shut(c, now);
+    membership_start_on_refusal(c);
     membership_swim_step(c, &(struct swim_event){ .kind = SWIM_TICK }, now);
     membership_finish(c, now, out);
 }

@@ -2,8 +2,6 @@
 #include "membership/agreement/membership_majority.h"
 #include "membership/decisions/membership_config.h"
 #include "membership/decisions/membership_leave.h"
-#include "membership/decisions/membership_memfile.h"
-#include "membership/decisions/membership_restore.h"
 #include "membership/decisions/membership_search.h"
 #include "membership/decisions/membership_self.h"
 #include "membership/decisions/membership_takeover.h"
@@ -12,11 +10,11 @@
 #include "membership/knowledge/membership_life.h"
 #include "membership/knowledge/membership_ring.h"
 #include "membership/knowledge/membership_saved.h"
+#include "membership/knowledge/membership_start.h"
 #include "membership/last_run.h"
 #include "membership/repair/membership_anti_entropy.h"
 #include "membership/repair/membership_complete.h"
 #include "membership/repair/membership_coverage.h"
-#include "membership/repair/membership_first_run.h"
 #include "membership/repair/membership_former_keys.h"
 #include "membership/repair/membership_stand_in.h"
 #include "membership/step/membership_sync.h"
@@ -28,11 +26,38 @@
 
 /* -- reading ----------------------------------------------------------------------------------- */
 
-/* A saved time of 0 means none. */
-static void
-time_lower(usec_t *time, uint64_t saved)
+/* Returns a saved time, but none after the limit. 0 stands for none. */
+static usec_t
+time_limit(usec_t saved, usec_t limit)
 {
-    *time = saved > 0 && saved < (uint64_t)*time ? (usec_t)saved : *time;
+    return saved > 0 && saved < limit ? saved : limit;
+}
+
+/* Gives the parts what the file says about them. */
+static void
+run_restore(struct membership *c, usec_t until, usec_t last_record, usec_t now)
+{
+    const struct saved_run *r = &c->saved->run;
+
+    if (r->is_clean) {
+        membership_stand_in_restore(c, r->complete_ring);
+    }
+    if (c->node) {
+        c->node->had_all_until = r->had_all_until;
+        c->node->delivered_until = r->delivered_until < now ? r->delivered_until : 0;
+    }
+    if (r->has_disk) { /* a run in the future had a wrong clock */
+        c->self.first_run = r->first_run <= c->self.nonce ? r->first_run : 1;
+    }
+    if (r->is_foreign) {
+        membership_complete_restore_foreign(c);
+    }
+    membership_former_keys_restore(c, r->former);
+    membership_coverage_on_records(c, until, time_limit(r->whole_at, last_record),
+                                   time_limit(r->covered_at, last_record));
+    if (r->complete_until != 0) {
+        membership_complete_restore(c, time_limit(r->complete_until, last_record));
+    }
 }
 
 /* The arguments are those of membership_has_data(). Ignores malformed data. */
@@ -42,9 +67,6 @@ ring_read(struct membership *c, usec_t until, struct slice saved_ring, usec_t no
     struct gossip_codec_reader r;
     struct gossip_message m;
     enum gossip_codec_result result = gossip_codec_open(&r, saved_ring, c->label);
-    /* the clock may be behind */
-    usec_t last_record = saved_ring.len == 0 ? 1 : until < now ? until : now;
-    usec_t whole_at = last_record, covered_at = last_record, complete = 0;
 
     assert(c->due == 0 && until > 0);
     membership_self_init(c, now); /* loading the records may have taken long */
@@ -55,34 +77,11 @@ ring_read(struct membership *c, usec_t until, struct slice saved_ring, usec_t no
         if (m.kind == GOSSIP_CONFIG) {
             membership_config_restore(c, m.config);
         }
-        if (membership_saved_read(c, &m) || m.kind != GOSSIP_DIGEST ||
-            membership_former_keys_read(c, &m)) {
-            continue;
-        }
-        if (m.digest == MEMBERSHIP_CLEAN_STOP) {
-            membership_stand_in_restore(c, (uint32_t)m.ring_digest);
-        } else if (m.digest == MEMBERSHIP_HAD_ALL && c->node) {
-            c->node->had_all_until = (usec_t)m.ring_digest;
-        } else if (m.digest == MEMBERSHIP_DELIVERED && c->node) {
-            c->node->delivered_until = m.ring_digest < (uint64_t)now ? (usec_t)m.ring_digest : 0;
-        } else if (m.digest == MEMBERSHIP_FIRST_RUN) {
-            /* A run in the future had a wrong clock. */
-            c->self.first_run = ~m.ring_digest <= c->self.nonce ? ~m.ring_digest : 1;
-        } else if (m.digest != 0) {
-            time_lower(&whole_at, m.digest);
-            time_lower(&covered_at, m.ring_digest != 0 ? m.ring_digest : m.digest);
-        } else if (m.ring_digest != 0) {
-            complete = last_record;
-            time_lower(&complete, m.ring_digest);
-        } else {
-            membership_complete_restore_foreign(c);
-        }
+        membership_saved_read(c, &m);
     }
     membership_saved_finish(c, r.header.from);
-    membership_coverage_on_records(c, until, whole_at, covered_at);
-    if (complete != 0) {
-        membership_complete_restore(c, complete);
-    }
+    /* The clock may be behind. */
+    run_restore(c, until, saved_ring.len == 0 ? 1 : time_limit(until, now), now);
 }
 
 usec_t
@@ -91,11 +90,14 @@ membership_saved_whole_at(const struct membership *c, struct slice saved_ring)
     struct gossip_codec_reader r;
     struct gossip_message m;
     enum gossip_codec_result result = gossip_codec_open(&r, saved_ring, c->label);
-    usec_t at = result == GOSSIP_CODEC_OK ? INT64_MAX : 0;
+    struct saved_run run = { .whole_at = result == GOSSIP_CODEC_OK ? INT64_MAX : 0 };
 
     while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
-        time_lower(&at, m.kind == GOSSIP_DIGEST ? m.digest : 0);
+        (void)!saved_run_read(&run, &m); /* the times need no memory */
     }
+    usec_t at = run.whole_at;
+
+    saved_run_fini(&run);
     return at;
 }
 
@@ -104,7 +106,7 @@ membership_has_data(struct membership *c, usec_t until, struct slice saved_ring,
 {
     c->self.first_run = saved_ring.len > 0 ? 1 : c->self.nonce; /* older releases save none */
     ring_read(c, until, saved_ring, now);
-    membership_restore_begin(c, now);
+    membership_start_on_files(c, true);
     membership_announce(c, now);
 }
 
@@ -112,7 +114,8 @@ void
 membership_has_memfile(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
 {
     ring_read(c, until, saved_ring, now);
-    membership_memfile_begin(c, now);
+    membership_start_on_files(c, false);
+    membership_announce(c, now);
 }
 
 bool
@@ -151,48 +154,32 @@ bool
 membership_keeps_saved_ring(const struct membership *c)
 {
     return c->self.phase == PHASE_JOINING || c->life->stops_early ||
-           (membership_first_run_has_to_judge(c) && !view_is_serving(c->view) &&
+           (membership_start_is_behind(c) && !view_is_serving(c->view) &&
             c->settings->disk.data_dir[0] != '\0');
 }
 
-/* Appends one of the numbers from MEMBERSHIP_CLEAN_STOP down, if the condition holds. Readers that
- * take these for times, as release 0.2.0 does, ignore them as too late. */
-static bool
-mark_add(bool holds, uint64_t mark, uint64_t value, struct buf *out)
-{
-    struct gossip_message m = { .kind = GOSSIP_DIGEST, .digest = mark, .ring_digest = value };
-
-    return !holds || gossip_codec_append(&m, out);
-}
-
-/* In the file, a GOSSIP_DIGEST has the times since which the cluster is degraded, with and without
- * replaced members. One with a digest of 0 has the time of membership_complete_saved() instead. It
- * is written with a time of 0 only while this node is foreign (membership_complete.h). */
 static bool
 content_write(struct membership *c, struct buf *out)
 {
-    struct gossip_message degraded;
-    struct gossip_message complete = { .kind = GOSSIP_DIGEST,
-                                       .ring_digest = membership_complete_saved(c) };
-    uint64_t seeds = cluster_member_seeds(&c->self);
-    bool has_disk = c->settings->disk.data_dir[0] != '\0';
+    struct saved_run run = {
+        .owes_repair = view_owes_repair(c->view),
+        .has_handed_over = membership_leave_has_handed_over(c),
+        .has_disk = c->settings->disk.data_dir[0] != '\0',
+        .first_run = c->self.first_run,
+        .seeds = cluster_member_seeds(&c->self),
+        .complete_until = (usec_t)membership_complete_saved(c),
+        .is_foreign = c->complete->came_from != 0,
+    };
     struct ring_entries *ops = membership_majority_entries(c, c->swim_now);
-    bool ok = ops && membership_sync_append_ring(c, ops, out) &&
-              mark_add(view_owes_repair(c->view), MEMBERSHIP_OWES_REPAIR, 0, out) &&
-              mark_add(membership_leave_has_handed_over(c), MEMBERSHIP_HANDED_OVER, 0, out) &&
-              mark_add(has_disk, MEMBERSHIP_FIRST_RUN, ~c->self.first_run, out) &&
-              mark_add(has_disk, MEMBERSHIP_SEEDS, ~seeds, out) &&
-              (!membership_coverage_message(c, &degraded) || gossip_codec_append(&degraded, out)) &&
-              ((complete.ring_digest == 0 && c->complete->came_from == 0) ||
-               gossip_codec_append(&complete, out));
 
-    for (unsigned word = 0; ok && word < VIEW_QUORUM_WORDS; word++) {
-        struct gossip_message groups;
+    membership_coverage_save(c, &run);
+    memcpy(run.former, c->former_keys->groups, sizeof run.former);
+    bool ok = ops && membership_start_save(c, &run) && membership_sync_append_ring(c, ops, out) &&
+              saved_run_write(&run, out) && membership_search_save(c, out);
 
-        ok = !membership_former_keys_message(c, word, &groups) || gossip_codec_append(&groups, out);
-    }
+    saved_run_fini(&run);
     ring_entries_free(ops);
-    return ok && membership_search_save(c, out);
+    return ok;
 }
 
 bool
@@ -242,11 +229,11 @@ membership_write_clean_stop(const struct membership *c, struct buf *out)
     bool has_served = has_stopped && own && view_dead_count(c->view) == 0 && !c->view->has_missed &&
                       membership_anti_entropy_is_verified(c) &&
                       (c->self.phase == PHASE_UP || own->stamp >= began || c->ring->draft != 0);
+    struct saved_run run = {
+        .complete_ring = c->stand_in->last_ring,
+        .had_all_until = has_served && lag < began ? began - lag : 0,
+        .delivered_until = delivered > 0 ? membership_clock_wall(c, delivered) : 0,
+    };
 
-    return membership_keeps_saved_ring(c) ||
-           (mark_add(true, MEMBERSHIP_CLEAN_STOP, UINT64_C(1) << 63 | c->stand_in->last_ring,
-                     out) &&
-            mark_add(has_served && lag < began, MEMBERSHIP_HAD_ALL, (uint64_t)(began - lag), out) &&
-            mark_add(delivered > 0, MEMBERSHIP_DELIVERED,
-                     (uint64_t)membership_clock_wall(c, delivered), out));
+    return membership_keeps_saved_ring(c) || saved_run_write_clean_stop(&run, out);
 }

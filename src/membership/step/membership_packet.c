@@ -3,7 +3,7 @@
 #include "membership/agreement/membership_majority.h"
 #include "membership/agreement/membership_votes.h"
 #include "membership/decisions/membership_config.h"
-#include "membership/decisions/membership_restore.h"
+#include "membership/decisions/membership_enter.h"
 #include "membership/decisions/membership_rights.h"
 #include "membership/decisions/membership_unreachable.h"
 #include "membership/gossip/membership_barrier.h"
@@ -13,6 +13,7 @@
 #include "membership/gossip/membership_superseded.h"
 #include "membership/knowledge/membership_life.h"
 #include "membership/knowledge/membership_ring.h"
+#include "membership/knowledge/membership_start.h"
 #include "membership/repair/membership_anti_entropy.h"
 #include "membership/step/membership_sync.h"
 #include "proto/gossip_codec.h"
@@ -255,7 +256,7 @@ packet_rings_take(struct membership *c, bool state, const struct gossip_codec_he
             membership_fetch(c, h->from, now);
         }
     } else if (state) {
-        membership_restore_on_ring(c, &r->vote.ring, membership_rings_agreed(r), now);
+        membership_enter_on_ring(c, &r->vote.ring, membership_rings_agreed(r), now);
         membership_votes_learn(c, r, now);
     } else if (swim_member_find(c->swim, h->from, &sender)) {
         membership_votes_received(c, (struct vote_voter){ h->from, h->nonce }, r, now);
@@ -275,7 +276,7 @@ state_is_admitted(struct membership *c, struct membership_source source,
                                         .message = c->packet->message,
                                         .info = c->packet->info,
                                         .is_pending = membership_sync_is_pending(c, source.addr),
-                                        .is_awaited = c->restore->until != 0 };
+                                        .is_awaited = c->start->files == FILES_PLACE };
     struct swim_event ended = { .kind = SWIM_CALL_REFUSED };
 
     if (membership_identity_admits_state(c, &caller, now)) {

@@ -114,6 +114,7 @@ membership_free(struct membership *c)
     swim_free(c->swim);
     ring_entries_free(c->ops);
     membership_rings_fini(&c->saved->rings);
+    saved_run_fini(&c->saved->run);
     membership_rings_fini(&c->packet->rings);
     membership_rings_fini(&c->disk->votes);
     buf_free(&c->out.votes);

@@ -10,11 +10,11 @@
 #include "membership/gossip/membership_superseded.h"
 #include "membership/knowledge/membership_life.h"
 #include "membership/knowledge/membership_ring.h"
+#include "membership/knowledge/membership_start.h"
 #include "membership/knowledge/membership_stopped.h"
 #include "membership/repair/membership_anti_entropy.h"
 #include "membership/repair/membership_complete.h"
 #include "membership/repair/membership_coverage.h"
-#include "membership/repair/membership_first_run.h"
 #include "membership/repair/membership_former_keys.h"
 #include "membership/repair/membership_stand_in.h"
 #include <assert.h>
@@ -100,7 +100,8 @@ view_instruct(struct membership *c, struct view *v)
     v->will_return = membership_takeover_will_return(c);
     v->drains = c->life->stage == STOP_DRAINING;
     v->keeps_keys = !v->drains && membership_stopped_stays(c, c->self.id, false);
-    membership_first_run_instruct(c, v);
+    v->parts = v->keeps_keys && membership_stopped_parts(c, v);
+    membership_start_instruct(c, v);
     membership_coverage_instruct(c, v);
     membership_anti_entropy_instruct(c, v);
 }

@@ -58,7 +58,7 @@ key_is_served(struct worker *w, struct slice key)
     if (!w->unverified) {
         return true;
     }
-    handoff_revive(w, key, hash);
+    (void)handoff_revive(w, key, hash, 0);
     enum store_found found = store_get(w->ctx, key, hash, STORE_PEEK | STORE_NO_VALUE, &hit);
 
     return found == STORE_HIT || found == STORE_ON_FLASH;

@@ -9,6 +9,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/hash_set.h"
 #include "base/spin.h"
 #include "crypto/keyring.h"
 #include "node/core/buffer_budget.h"
@@ -164,6 +165,8 @@ struct node {
     _Atomic(struct view *) view;      /* NULL: standalone. See worker_turn() */
     _Atomic uint64_t      maintenance_seen; /* number of the maintenance thread's view */
     _Atomic uint64_t      swept;      /* held_number of the last sweep: ownership.h */
+    struct spin           confirmed_lock; /* no other lock follows it */
+    struct hash_set       confirmed;      /* keys: node/replication/resync/restored.h */
     struct spin           strays_lock; /* bucket locks follow it */
     struct buf            strays;     /* hashes of records that it has marked, for handoff.h */
     _Atomic uint8_t       gap;        /* enum cluster_gap: this node must resync */
@@ -194,6 +197,8 @@ struct node {
     struct node_pools pools;
     struct node_rights rights;
     _Atomic uint64_t      offered_early; /* view->copies, after the early walk: handoff.h */
+    _Atomic bool          all_hidden; /* the unverified records are: resync/restored.h */
+    _Atomic uint64_t      parted; /* view->ring_number, after the walk of resync/parting.h */
     _Atomic uint64_t      dropped_at; /* second of the last write that a live replica missed */
     _Atomic usec_t        delivered_until; /* the last that a sync verdict knew, in any run */
     _Atomic usec_t        had_all_until; /* its last run had each write at level all until then */

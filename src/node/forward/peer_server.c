@@ -328,7 +328,8 @@ serve_batch(struct client *d, const struct peer_frame *f, struct slice body, con
     struct served served[BATCH_MAX];
     /* With the same ring, the sender has found the primary already. */
     uint16_t route = !is_tenant && w->view && f->ring == w->view->ring_digest &&
-                             view_is_serving(w->view) && !worker_is_blocked(w) && !w->uses_quorum
+                             view_is_serving(w->view) && !worker_is_blocked(w) && !w->uses_quorum &&
+                                    !w->view->orphans
                          ? ROUTE_HERE
                          : ROUTE_UNKNOWN;
 

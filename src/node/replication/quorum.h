@@ -9,6 +9,7 @@
  */
 #pragma once
 #include "node/core/worker.h"
+#include "node/replication/resync/parting.h"
 #include "types/command.h"
 
 enum quorum_verdict {
@@ -37,7 +38,8 @@ static inline bool
 quorum_must_wait(const struct worker *w, const struct command *c)
 {
     return worker_waits_for(w, c) ||
-           (__builtin_expect(w->uses_quorum, 0) && quorum_is_pending(w, c));
+           (__builtin_expect(w->uses_quorum, 0) && quorum_is_pending(w, c)) ||
+           (__builtin_expect(w->view->orphans, 0) && parting_is_awaited(w, c));
 }
 
 /* The conditions under which a write was executed. */

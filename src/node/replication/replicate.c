@@ -375,6 +375,15 @@ replicate_delete(struct exec_ctx *x, struct store_txn *t)
     }
 }
 
+bool
+replicate_spares_hidden(const struct worker *w)
+{
+    const struct view *v = w->view;
+
+    return v != NULL && (v->has_hider || v->restored.awaits_offers ||
+                         view_restored_has_doubts(&v->restored));
+}
+
 void
 replicate_miss(struct exec_ctx *x, struct store_txn *t, bool ends_key)
 {

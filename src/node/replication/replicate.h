@@ -55,9 +55,12 @@ replicate_unlock(struct exec_ctx *x, struct store_txn *t)
     }
 }
 
+/* True if this node or another may hide records that are to return later. */
+bool replicate_spares_hidden(const struct worker *w);
+
 /* The same for a command that changes only the expiry time, or marks. Unless it ends the key, its
  * miss spares a session that only an absent node has. A store that has been full may have evicted
- * the key while a replica keeps it, so there each miss counts. */
+ * the key while a replica keeps it, so there each miss counts, unless the key may be hidden. */
 static inline void
 replicate_unlock_touched(struct exec_ctx *x, struct store_txn *t, bool ends_key)
 {
@@ -66,7 +69,8 @@ replicate_unlock_touched(struct exec_ctx *x, struct store_txn *t, bool ends_key)
         replicate_touch(x, t);
     } else if (__builtin_expect(x->worker->replicates, 0) && ends_key && !t->old) {
         replicate_miss(x, t, true);
-    } else if (t->old || ends_key || store_has_been_full(store_of(t->ctx))) {
+    } else if (t->old || ends_key ||
+               (store_has_been_full(store_of(t->ctx)) && !replicate_spares_hidden(x->worker))) {
         replicate_unlock(x, t);
     } else {
         store_unlock(t);

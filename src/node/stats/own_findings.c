@@ -13,6 +13,7 @@
 #include "node/stats/refused_tenants.h"
 #include "node/stats/region_findings.h"
 #include "node/stats/setup_findings.h"
+#include "node/stats/start_findings.h"
 #include "node/stats/stats.h"
 
 #include <stdio.h>
@@ -242,6 +243,7 @@ findings_decide(struct worker *w, char name[CLUSTER_NAME_MAX])
         counters_check(&l, w, list[SERVER_LIST_NODE]);
         setup_findings_add(&l, w, n->findings->first_limit);
         region_findings_add(&l, w);
+        start_findings_add(&l, w);
         finding_list_add_if(&l, FINDING_joining, v == NULL && settings_has_cluster(n->settings));
         for (unsigned id = 0; id < FINDINGS; id++) {
             finding_list_add_if(&l, (enum finding_id)id, n->findings->is_set[id]);

@@ -20,7 +20,6 @@
 /* Longest reply time of a healthy host. A multiget can wait for peer_timeout several times. */
 #define ANSWER_MAX (4 * USEC_PER_SEC)
 #define WALK_PATIENCE (16 * USEC_PER_SEC) /* a delete_prefix may wait for two failovers */
-#define TURN_WAIT (60 * USEC_PER_SEC) /* NEW_WAIT of membership_restore.c */
 #define FLUSH_TRIPS 4 /* most rounds of a flush_all, each like a forwarded command */
 
 /* -- the ring ---------------------------------------------------------------------------------- */
@@ -359,10 +358,9 @@ run_incomplete(struct run *r)
     return "nodes have not settled";
 }
 
-/* True if this node is to join a ring of which at least half the hosts are down, or of which some
- * keys may be only on the disks of those. */
+/* True if this node is to join a ring of which at least half the hosts are down. */
 static bool
-join_awaits_hosts(const struct run *r, const struct host *h, const struct view *v)
+join_awaits_hosts(const struct run *r, const struct view *v)
 {
     unsigned all = 0, down = 0;
 
@@ -374,8 +372,7 @@ join_awaits_hosts(const struct run *r, const struct host *h, const struct view *
             down += !r->host[i].running;
         }
     }
-    return (v->minority && v->node[v->self].place == RING_JOINING && 2 * down >= all) ||
-           (h->has_disk && v->node[v->self].info.phase == PHASE_JOINING && down >= v->replicas);
+    return v->minority && v->node[v->self].place == RING_JOINING && 2 * down >= all;
 }
 
 /* True if quorum keys, a join or a search wait for a node that is down. The ring stays. */
@@ -390,7 +387,7 @@ run_awaits_host(const struct run *r)
         is_down |= !v && r->host[i].runs > 0;
         awaits |= v && view_is_serving(v) && v->quorum.is_used &&
                   (view_quorum_orphaned_count(v) > 0 || v->quorum.lacks_lease);
-        awaits |= v && (join_awaits_hosts(r, &r->host[i], v) || isolation_lacks_seeds(v));
+        awaits |= v && (join_awaits_hosts(r, v) || isolation_lacks_seeds(v));
     }
     return is_down && awaits;
 }
@@ -463,31 +460,14 @@ run_warm(struct run *r)
     }
 }
 
-/* True if a node waits for others that may have stopped after it. After stops on several sides of
- * a split they wait for each other, and only one gives up in each TURN_WAIT. */
-static bool
-run_awaits_turn(const struct run *r, usec_t overdue)
-{
-    for (unsigned i = 0; overdue < (usec_t)r->host_count * TURN_WAIT && i < r->host_count; i++) {
-        if (r->host[i].control && membership_is_behind(r->host[i].control)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void
 run_settle(struct run *r, usec_t most, const char *when)
 {
-    usec_t due = r->world.now + most, until_turn = 0;
+    usec_t due = r->world.now + most;
     const char *wrong = "nothing happened";
 
     while ((wrong = run_unsettled(r)) != NULL) {
-        if (r->world.now > due && r->world.now > until_turn &&
-            exempts(EXEMPT_AWAITS_HOST, run_awaits_turn(r, r->world.now - due))) {
-            until_turn = r->world.now + TURN_WAIT + SETTLE_MIN;
-        }
-        if (r->world.now > due && r->world.now > until_turn) {
+        if (r->world.now > due) {
             sim_fail(&r->world, "%s, %.0f s %s", wrong, (double)most / 1e6, when);
         }
         run_warm(r);

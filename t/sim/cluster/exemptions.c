@@ -27,9 +27,6 @@ exemptions_print(void)
 {
     static const char *const text[] = {
 #define EXEMPTION(id, limit, text)   [EXEMPT_##id] = text " (" limit ")",
-#define BROKEN_IN_NODES(id, promise) [EXEMPT_##id] = promise " (a broken promise)",
-#define BROKEN(...)
-#include "../broken_promises.def"
 #include "exemptions.def"
     };
 

@@ -2,19 +2,13 @@
  * exemptions.h - counts how often each exemption of t/sim/nodes lets something pass.
  *
  * A batch prints the counts. Delete an exemption that a long batch does not need.
- * The rows BROKEN_IN_NODES of broken_promises.def count in the same way.
  */
 #pragma once
 #include <stdbool.h>
 
 enum exemption {
 #define EXEMPTION(id, limit, text)   EXEMPT_##id,
-#define BROKEN_IN_NODES(id, promise) EXEMPT_##id,
-#define BROKEN(...)
-#include "../broken_promises.def"
 #include "exemptions.def"
-#undef BROKEN
-#undef BROKEN_IN_NODES
 #undef EXEMPTION
     EXEMPTIONS
 };

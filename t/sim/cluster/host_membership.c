@@ -203,12 +203,7 @@ host_start_control(struct host *h)
         old_release_act(h->control, h->protocol, host_now(h));
     }
     files.saves_votes = h->has_disk && !lacks_voters;
-    if (membership_resume(h->control, &files, host_now(h))) {
-        usec_t wait = membership_restore_wait(h->control, host_now(h));
-
-        sim_trace(h->world, "node %u: waits at most %.1f s for the earlier members", h->index,
-                  (double)wait / USEC_PER_SEC);
-    }
+    (void)membership_resume(h->control, &files, host_now(h));
     membership_tick(h->control, host_now(h), &out);
     host_obey(h, &out);
     seeds_tell(h);

@@ -2,6 +2,7 @@
 #include "base/hash.h"
 #include "cluster/swim.h"
 #include "cluster/view.h"
+#include "cluster/view_quorum.h"
 #include "gateway/gateway.h"
 #include "host_flash.h"
 #include "host_log.h"
@@ -459,11 +460,13 @@ host_adopt(struct host *h, struct view *v)
         loop_hurry(&h->loop[1 + i]);
     }
     timer_hasten(h->world, &h->maintenance, h->world->now + 100);
-    sim_trace(h->world, "%s %u: view %" PRIu64 ", %u nodes, ring %016" PRIx64 "%s%s%s%s%s",
+    sim_trace(h->world, "%s %u: view %" PRIu64 ", %u nodes, ring %016" PRIx64 "%s%s%s%s%s%s%s",
               h->gateway ? "gateway" : "node", h->gateway ? h->gateway_number : h->index, v->number,
               v->count, v->ring_digest, view_is_serving(v) ? ", serving" : "",
               v->waits ? ", waits" : "", v->past_lost ? ", compares" : "",
-              v->copies ? ", resyncs" : "", v->quorum.is_agreed ? ", agreed" : "");
+              v->copies ? ", resyncs" : "", v->quorum.is_agreed ? ", agreed" : "",
+              view_restored_has_doubts(&v->restored) ? ", hides or drops" : "",
+              view_quorum_has_any(v->quorum.orphaned) ? ", orphaned" : "");
     if (other_ring) {
         h->ops->ring(h->ops->arg, h);
     }

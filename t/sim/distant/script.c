@@ -1,5 +1,4 @@
 #include "script.h"
-#include "../cluster/exemptions.h"
 #include "clients.h"
 #include "cluster/view.h"
 #include "node/stats/sync_verdict.h"
@@ -244,20 +243,6 @@ region_runs(struct region *r)
     return false;
 }
 
-/* New and empty nodes wait for a member that has died while they were joining (seed 103000110).
- * That breaks a promise. This function compiles only while t/sim/broken_promises.def lists it. */
-static bool
-region_awaits_host(struct region *r)
-{
-    _Static_assert(EXEMPT_AWAITS_HOST < EXEMPTIONS, "remove this function together with that row");
-    bool awaits = false;
-
-    EACH_MACHINE (m, r) {
-        awaits |= m->host.running && !m->host.has_served;
-    }
-    return awaits;
-}
-
 static void
 regions_calm(void)
 {
@@ -278,7 +263,7 @@ regions_settle(bool keeps_dead)
         enum fault fault = troubles[r->index].fault;
         bool is_dead = fault == FAULT_CRASH || fault == FAULT_POWER;
 
-        if (!keeps_dead || !is_dead || !region_runs(r) || region_awaits_host(r)) {
+        if (!keeps_dead || !is_dead || !region_runs(r)) {
             fault_end(r);
         }
     }

@@ -22,7 +22,7 @@ absent_of(const struct judge *j, const struct episode *e)
 static bool
 majority_runs(const struct judge *j, const struct episode *e)
 {
-    return scenario_keeps_majority(e, absent_of(j, e));
+    return scenario_keeps_majority(e, absent_of(j, e)) && !scenario_outlasts(e, absent_of(j, e));
 }
 
 /* Returns the last time at which the call has had no right to be served yet. */
@@ -45,7 +45,12 @@ outage_allows_error(const struct judge *j, const struct episode *e, const struct
                (scenario_count(e->members) == 2 && j->scenario->top_level == LEVEL_QUORUM &&
                 (level == LEVEL_QUORUM || c->verb >= VERB_PREFIX));
     }
-    if (m->running == 0 || time_of(c) < m->changed_at + SERVES) {
+    /* A gateway takes a node without files for a stranger, unless that is one of its seeds. */
+    unsigned found = c->door == SCENARIO_GATEWAY && e->failure == FAILURE_WIPED
+                         ? m->running & (~e->wiped | scenario_first_seeds(j->scenario))
+                         : m->running;
+
+    if (found == 0 || time_of(c) < m->changed_at + SERVES) {
         return true;
     }
     if (c->verb >= VERB_PREFIX) {
@@ -89,10 +94,12 @@ value_is_away(const struct judge *j, const struct episode *e, const struct call 
               const struct call *c)
 {
     usec_t settled = j->machines->changed_at + SERVES;
+    bool is_bulk = judge_level(j, c->key) == LEVEL_ONE || j->scenario->has_safe_pages;
+    usec_t compared = is_bulk ? scenario_copy_time(j->scenario) : 0;
 
     return judge_level(j, c->key) != LEVEL_QUORUM && c->ended >= e->second &&
            c->began <= e->healed && write->began < settled &&
-           (absent_of(j, e) != 0 || c->began < settled);
+           (absent_of(j, e) != 0 || c->began < settled + compared);
 }
 
 bool

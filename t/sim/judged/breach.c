@@ -10,7 +10,6 @@ enum { ONE = 1 << LEVEL_ONE, ALL = 1 << LEVEL_ALL, QUORUM = 1 << LEVEL_QUORUM };
 const struct breach_row breach_rows[] = {
 #define BROKEN(kind, symptom, levels, seed, promise)                                               \
     { FAILURE_##kind, SYMPTOM_##symptom, levels, seed, promise },
-#define BROKEN_IN_NODES(id, promise)
 #include "../broken_promises.def"
 };
 const unsigned breach_row_count = sizeof breach_rows / sizeof *breach_rows;

@@ -1,8 +1,7 @@
 #include "mutants.h"
 #include "cluster/isolation.h"
 #include "ledger.h"
-#include "membership/decisions/membership_restore.h"
-#include "membership/repair/membership_first_run.h"
+#include "membership/decisions/membership_enter.h"
 #include "node/core/near_table.h"
 #include "node/forward/near_copy.h"
 #include "node/wal/wal_buffer.h"
@@ -80,25 +79,16 @@ __wrap_near_copy_find(struct worker *w, const struct command *c, struct near_cop
     return is_found;
 }
 
-__typeof__(membership_restore_on_ring) __real_membership_restore_on_ring,
-    __wrap_membership_restore_on_ring;
+__typeof__(membership_enter_on_ring) __real_membership_enter_on_ring,
+    __wrap_membership_enter_on_ring;
 
 void
-__wrap_membership_restore_on_ring(struct membership *c, const struct vote_ring *r,
+__wrap_membership_enter_on_ring(struct membership *c, const struct vote_ring *r,
                                   const struct ring_entries *entries, usec_t now)
 {
     if (mutant_current != MUTANT_FOUNDING) {
-        __real_membership_restore_on_ring(c, r, entries, now);
+        __real_membership_enter_on_ring(c, r, entries, now);
     }
-}
-
-__typeof__(membership_first_run_lacks_files) __real_membership_first_run_lacks_files,
-    __wrap_membership_first_run_lacks_files;
-
-bool
-__wrap_membership_first_run_lacks_files(const struct membership *c)
-{
-    return mutant_current != MUTANT_FOUNDING && __real_membership_first_run_lacks_files(c);
 }
 
 __typeof__(isolation_lacks_seeds) __real_isolation_lacks_seeds, __wrap_isolation_lacks_seeds;

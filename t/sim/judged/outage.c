@@ -156,7 +156,8 @@ static void
 gone_replace(struct workload *w, struct episode *e)
 {
     const struct scenario *s = w->testbed->scenario;
-    bool has_majority = scenario_keeps_majority(e, e->gone | e->wiped);
+    unsigned lost = e->gone | e->wiped;
+    bool has_majority = scenario_keeps_majority(e, lost) && !scenario_outlasts(e, lost);
     usec_t may_join_at = 0;
 
     workload_observe(w, OBSERVED);

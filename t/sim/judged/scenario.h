@@ -207,6 +207,26 @@ scenario_keeps_majority(const struct episode *e, unsigned absent)
     return 2 * scenario_count(absent & e->members) < e->replicas;
 }
 
+/* True if one of these members may have been left in a ring of two or one. Nodes that stop so slowly
+ * are replaced one by one, as in a scale-down. */
+static inline bool
+scenario_outlasts(const struct episode *e, unsigned absent)
+{
+    bool is_slow = e->failure != FAILURE_REBOOTS && e->pace > 4 * USEC_PER_SEC;
+
+    return is_slow &&
+           (absent & (1U << e->order[e->order_count - 1] | 1U << e->order[e->order_count - 2])) != 0;
+}
+
+/* Returns how long a resync of all keys may take beyond the usual. Values travel uncompressed. */
+static inline usec_t
+scenario_copy_time(const struct scenario *s)
+{
+    unsigned rate = s->resync_kb << 10;
+
+    return rate != 0 ? 2 * (SCENARIO_MEMORY + SCENARIO_FLASH) / rate * USEC_PER_SEC : 0;
+}
+
 static inline bool
 scenario_hits(const struct episode *e, unsigned machine)
 {

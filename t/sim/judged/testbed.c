@@ -408,15 +408,6 @@ testbed_stop(struct testbed *t, unsigned machine)
     host_leave(&t->host[machine], false);
 }
 
-usec_t
-testbed_copy_time(const struct testbed *t)
-{
-    unsigned rate = t->scenario->resync_kb << 10;
-
-    /* Values travel uncompressed. */
-    return rate != 0 ? 2 * (SCENARIO_MEMORY + SCENARIO_FLASH) / rate * USEC_PER_SEC : 0;
-}
-
 /* Returns true if a stop is under way. */
 static bool
 stops_check(struct testbed *t)
@@ -425,7 +416,7 @@ stops_check(struct testbed *t)
 
     for (struct host *h = t->host; h < t->host + SCENARIO_MACHINES; h++) {
         if (h->running && h->leaving &&
-            t->world.now - h->leaving_at > STOP_MAX + testbed_copy_time(t)) {
+            t->world.now - h->leaving_at > STOP_MAX + scenario_copy_time(t->scenario)) {
             scenario_print(t->scenario);
             sim_fail(&t->world, "the stop of node %u does not end", h->index);
         }

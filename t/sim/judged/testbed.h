@@ -55,5 +55,3 @@ void testbed_forget(struct testbed *t, unsigned machines);
 void testbed_assert_stops_end(struct testbed *t);
 /* Lets time pass until all stops and drains have ended. */
 void testbed_await_exits(struct testbed *t);
-/* Returns how long a node may take to copy all its keys. */
-usec_t testbed_copy_time(const struct testbed *t);

@@ -457,7 +457,7 @@ bool
 workload_await_sync(struct workload *w)
 {
     return doors_await(w, SYMPTOM_NEVER_IN_SYNC, UINT32_MAX,
-                       now_of(w) + SYNC_MAX + 2 * testbed_copy_time(w->testbed));
+                       now_of(w) + SYNC_MAX + 2 * scenario_copy_time(w->testbed->scenario));
 }
 
 void
@@ -466,7 +466,7 @@ workload_await_ready(struct workload *w, unsigned machines, usec_t from)
     from = from > now_of(w) ? from : now_of(w);
     w->pace = WORKLOAD_IDLES;
     (void)doors_await(w, SYMPTOM_JOINS_LATE, machines,
-                      from + READY_MAX + 2 * testbed_copy_time(w->testbed));
+                      from + READY_MAX + 2 * scenario_copy_time(w->testbed->scenario));
 }
 
 void

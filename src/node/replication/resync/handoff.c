@@ -1,12 +1,13 @@
 #include "node/replication/resync/handoff.h"
 #include "cluster/view.h"
+#include "cluster/view_quorum.h"
 #include "node/flash/flash_fetch.h"
 #include "node/peer/peers.h"
 #include "node/replication/copies/copy_role.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
-#include "node/replication/resync/last_stop.h"
+#include "node/replication/resync/restored.h"
 #include "node/wal/record_convert.h"
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
@@ -26,31 +27,54 @@ revival_as_of(const struct worker *w, struct slice key)
 {
     bool is_quorum = worker_level_of(w, key) == WRITE_LEVEL_QUORUM;
 
-    return w->view->has_missed && !is_quorum ? last_stop_as_of(w, key) : UINT64_MAX;
+    return w->view->has_missed && !is_quorum ? restored_as_of(w, key) : UINT64_MAX;
+}
+
+/* An unverified record of a key that this node serves. */
+struct revival {
+    struct worker *w;
+    uint64_t offered; /* a version that another node vouches for; 0: none */
+    bool is_hidden;
+};
+
+static void
+outdated_drop(struct worker *w, const struct store_record *r)
+{
+    store_drop_unverified(w->ctx, r->key, store_hash(r->key), r->version);
+    metric_add(&w->metrics, M_OFFERS_OUTDATED, 1);
 }
 
 static void
-outdated_value_drop(void *arg, const struct store_record *r)
+revival_judge(void *arg, const struct store_record *r)
 {
-    struct worker *w = arg;
+    struct revival *it = arg;
+    struct worker *w = it->w;
+    enum start_worth worth = restored_worth(w->node, w->view, r);
 
-    if (last_stop_outdates(w, r)) {
-        store_drop_unverified(w->ctx, r->key, store_hash(r->key), r->version);
-        metric_add(&w->metrics, M_OFFERS_OUTDATED, 1);
-    }
-}
-
-void
-handoff_revive(struct worker *w, struct slice key, uint64_t hash)
-{
-    /* The first lookup takes no lock, so hits do not pay for one. */
-    if (store_unverified(w->node->store) == 0 || worker_has_value(w, key, hash)) {
+    if (r->version == it->offered) {
         return;
     }
-    store_show(w->ctx, hash, STORE_UNVERIFIED | STORE_NO_VALUES, outdated_value_drop, w);
-    if (store_revive(w->ctx, key, hash, revival_as_of(w, key))) {
+    if (worth == START_IF_CONFIRMED) {
+        outdated_drop(w, r);
+    }
+    it->is_hidden = worth == START_HIDDEN || (w->view->restored.awaits_offers && !r->tombstone &&
+                                              worker_level_of(w, r->key) == WRITE_LEVEL_ONE);
+}
+
+bool
+handoff_revive(struct worker *w, struct slice key, uint64_t hash, uint64_t offered)
+{
+    struct revival it = { .w = w, .offered = offered };
+
+    /* The first lookup takes no lock, so hits do not pay for one. */
+    if (store_unverified(w->node->store) == 0 || worker_has_value(w, key, hash)) {
+        return true;
+    }
+    store_show(w->ctx, hash, STORE_UNVERIFIED | STORE_NO_VALUES, revival_judge, &it);
+    if (!it.is_hidden && store_revive(w->ctx, key, hash, revival_as_of(w, key))) {
         replicate_relay_stored(w, hash);
     }
+    return !it.is_hidden;
 }
 
 /* -- frames ------------------------------------------------------------------------------------ */
@@ -155,7 +179,7 @@ frame_add(struct link *l, const struct store_record *record, bool with_value)
         r.value.ptr = NULL;
         r.known = true;
     }
-    return frame_open(l, replicate_record_bytes(&r), last_stop_as_of(w, r.key)) &&
+    return frame_open(l, replicate_record_bytes(&r), restored_as_of(w, r.key)) &&
            replicate_frame_put(l->offering, &r, with_value ? record->pinned : NULL);
 }
 
@@ -232,7 +256,9 @@ value_send(void *arg, const struct store_record *r)
         o->losses++; /* the walk or the page of the repair is repeated */
         return;
     }
-    o->next += (usec_t)((uint64_t)r->size * USEC_PER_SEC / (rate > 0 ? rate : 1));
+    if (!view_quorum_hurries(w->view)) {
+        o->next += (usec_t)((uint64_t)r->size * USEC_PER_SEC / (rate > 0 ? rate : 1));
+    }
 }
 
 /* A record that a later ownership walk has marked may have missed a write since the verdict. */
@@ -340,11 +366,14 @@ walk_record(void *arg, const struct store_record *r)
     if (v->part == VIEW_PART_PRIORITY && worker_level_of(w, r->key) == WRITE_LEVEL_ONE) {
         return;
     }
-    if (last_stop_outdates(w, r)) {
+    enum start_worth worth = restored_worth(w->node, v, r);
+
+    if (worth != START_TO_VERIFY) {
         /* The repair after the early walk may still need it, to delete an even older value. */
-        if (p->offers->stage != HANDOFF_EARLY) {
-            outdated_value_drop(w, r);
+        if (worth == START_IF_CONFIRMED && p->offers->stage != HANDOFF_EARLY) {
+            outdated_drop(w, r);
         }
+        p->offers->hidden += worth == START_HIDDEN;
         return;
     }
     /* Before its resync, this node lacks the notes to judge a record by itself. */
@@ -354,7 +383,7 @@ walk_record(void *arg, const struct store_record *r)
     }
     p->offers->bytes += RECORD_CODEC_HEAD_MAX + r->value.len;
     if (primary == v->self) {
-        handoff_revive(w, r->key, hash);
+        p->offers->hidden += !handoff_revive(w, r->key, hash, 0);
     } else if (primary == VIEW_NO_NODE ||
                (!view_lacks(v, primary, r->key, hash, true) && v->node[v->self].in_ring &&
                 (v->node[v->self].info.phase != PHASE_DRAINING || v->keeps_keys) &&
@@ -381,7 +410,11 @@ walk_begin(struct peers *p)
 
     o->state = HANDOFF_WALKING;
     o->cursor = 0;
+    o->hidden = 0;
     o->failed = false;
+    o->marked = store_unverified_total(p->worker->node->store);
+    o->awaited_offers = v->restored.awaits_offers;
+    memcpy(o->worth, v->restored.worth, sizeof o->worth);
     for (unsigned i = 0; o->stage == HANDOFF_MAIN && i < p->at_count; i++) {
         if (p->at[i] && v->node[i].serving && member_can(&v->node[i].info, CAN_OFFERS)) {
             o->failed |= !frame_open(p->at[i], 0, missed_writes_as_of(p->worker));
@@ -468,9 +501,8 @@ stage_after(const struct handoff *o, const struct view *v)
                                                                   : HANDOFF_COMPLETE;
 }
 
-/* True while the values of the last step are still being sent. */
-static bool
-links_are_busy(const struct peers *p)
+bool
+handoff_links_are_busy(const struct peers *p)
 {
     for (const struct link *l = p->first; l; l = l->next) {
         if (l->state == LINK_UP && l->bulk.bytes > LINK_QUEUE_MAX / 4) {
@@ -495,7 +527,7 @@ walk_step(struct peers *p, usec_t now)
         o->walks = o->failed || store_unverified(p->worker->node->store) == 0 ? 0 : o->walks + 1;
         o->pause = o->pause < PAUSE_MAX / 2 ? 2 * o->pause + PAUSE_MIN : PAUSE_MAX;
         o->next = now + o->pause;
-    } else if (links_are_busy(p)) {
+    } else if (handoff_links_are_busy(p)) {
         o->next = now + PAUSE_MIN;
     } else {
         if (o->state == HANDOFF_IDLE) {
@@ -553,6 +585,20 @@ handoff_early_step(struct peers *p, handoff_select_fn *selects, usec_t now)
     return o->stage != HANDOFF_EARLY;
 }
 
+/* True if the last walk has left only hidden records, and the view still hides them. */
+static bool
+all_are_hidden(const struct peers *p)
+{
+    const struct handoff *o = p->offers;
+    const struct worker *w = p->worker;
+
+    return o->state == HANDOFF_IDLE && o->hidden > 0 &&
+           store_unverified(w->node->store) <= o->hidden &&
+           o->marked == store_unverified_total(w->node->store) &&
+           o->awaited_offers == w->view->restored.awaits_offers &&
+           memcmp(o->worth, w->view->restored.worth, sizeof o->worth) == 0;
+}
+
 bool
 handoff_step(struct peers *p, usec_t now)
 {
@@ -560,8 +606,10 @@ handoff_step(struct peers *p, usec_t now)
 
     round_follow(o, p->worker->view);
     if (o->stage == HANDOFF_MAIN || o->stage == HANDOFF_AUDIT ||
-        (o->stage == HANDOFF_COMPLETE && store_unverified(p->worker->node->store) != 0)) {
+        (o->stage == HANDOFF_COMPLETE && store_unverified(p->worker->node->store) != 0 &&
+         !all_are_hidden(p))) {
         walk_run(p, now);
     }
+    atomic_store_explicit(&p->worker->node->all_hidden, all_are_hidden(p), memory_order_relaxed);
     return o->stage == HANDOFF_COMPLETE;
 }

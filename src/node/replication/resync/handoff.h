@@ -18,6 +18,8 @@
 #pragma once
 #include "base/clock.h"
 #include "base/slice.h"
+#include "cluster/start_plan.h"
+#include "node/replication/resync/parting.h"
 #include "proto/peer.h"
 
 struct link;
@@ -45,6 +47,11 @@ struct handoff {
     unsigned losses;   /* offers that got no verdict or lost their value, in all rounds */
     bool     audits;   /* during a step of that walk */
     bool     is_pruned; /* missed_writes_prune() has run for this round and ring */
+    int64_t  hidden;   /* records that the walk has left so (restored.h). When it began: */
+    uint64_t marked;   /* store_unverified_total() */
+    bool     awaited_offers;                           /* view->restored.awaits_offers */
+    enum start_worth worth[START_TIERS][START_LEVELS]; /* view->restored.worth */
+    struct parting parting;
     size_t   bytes;    /* of the records of this step */
     usec_t   next;     /* no step before then */
     usec_t   pause;    /* between two walks */
@@ -65,5 +72,8 @@ void handoff_flush(struct peers *p);
 bool handoff_on_reply(struct link *l, const struct peer_frame *f, struct slice body);
 /* Frees an offer that is off its link without a verdict. */
 void handoff_lost(struct request *r);
-/* Accepts this node's unverified record, if any, of a key for which it is the primary. */
-void handoff_revive(struct worker *w, struct slice key, uint64_t hash);
+/* True while the values of earlier offers are still being sent. */
+bool handoff_links_are_busy(const struct peers *p);
+/* Accepts this node's unverified record, if any, of a key for which it is the primary. Returns false
+ * if the record has to stay hidden. offered: a version that another node confirms, or 0. */
+bool handoff_revive(struct worker *w, struct slice key, uint64_t hash, uint64_t offered);

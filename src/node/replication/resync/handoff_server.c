@@ -207,7 +207,7 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         return store_presence_of(w->ctx, hash) == STORE_NO_RECORD ? PEER_OFFER_GONE
                                                                   : PEER_OFFER_KEEP;
     }
-    handoff_revive(w, r->key, hash);
+    (void)handoff_revive(w, r->key, hash, r->tombstone ? 0 : r->version);
     if ((o->frame->flags & PEER_YIELDS) && worker_has_value(w, r->key, hash)) {
         return verdict_on_held(o, r->key, hash);
     }

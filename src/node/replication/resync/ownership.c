@@ -2,6 +2,7 @@
 #include "node/replication/copies/copy_keep.h"
 #include "node/replication/copies/copy_role.h"
 #include "node/replication/missed_writes.h"
+#include "node/replication/resync/restored.h"
 #include "settings/write_level.h"
 #include "store/store.h"
 #include "store/store_replication.h"
@@ -19,6 +20,8 @@ struct sweep {
     unsigned           spares; /* records that have become that */
     unsigned           postponed; /* groups */
     bool               marks, reviews;
+    bool               resumes; /* it marks only the doubtful records of the files */
+    bool               has_marked; /* as in the cursor */
     bool               has_same_owners;
     uint64_t           recent_from; /* a version */
 };
@@ -63,6 +66,9 @@ stray_mark(const struct sweep *s, const struct store_record *r)
         !(view_holds(v, r->key, hash) && view_has_held(v, r->key, hash)) &&
         store_mark_unverified(s->ctx, r->key, hash, UINT64_MAX)) {
         metric_add(&s->node->maintenance, M_STRAYS, 1);
+        if (s->has_marked) {
+            restored_note_confirmed(s->node, v, r);
+        }
         if (s->has_same_owners && !view_holds(v, r->key, hash)) {
             copy_give_up(s, r, hash);
         } else if (!v->past_lost && !v->lacks) {
@@ -86,7 +92,7 @@ sweep_record(void *arg, const struct store_record *r)
 {
     struct sweep *s = arg;
 
-    if (s->marks) {
+    if (s->marks && (!s->resumes || restored_worth(s->node, s->view, r) != START_TO_VERIFY)) {
         stray_mark(s, r);
     }
     if (s->reviews) {
@@ -190,17 +196,19 @@ bool
 ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
                   struct ownership_cursor *walk, unsigned budget)
 {
-    struct sweep s = { .node = n, .view = v, .ctx = ctx };
+    struct sweep s = { .node = n, .view = v, .ctx = ctx, .has_marked = walk->has_marked };
     bool more = store_keep_deletions(ctx, v->keeps_deletions, budget);
 
     if (view_is_serving(v) && !walk->has_served) {
         store_date_resynced(ctx);
     }
     walk->has_served = view_is_serving(v);
-    if (v->self == VIEW_NO_NODE || v->node[v->self].info.phase == PHASE_JOINING) {
+    s.resumes = v->self != VIEW_NO_NODE && v->node[v->self].info.phase == PHASE_JOINING;
+    if (v->self == VIEW_NO_NODE || (s.resumes && !(v->past_lost && v->restored.marks))) {
         return more;
     }
     copy_keep_follow_pools(n, v);
+    restored_tidy(n, v);
     s.marks =
         view_has_past(v) && atomic_load_explicit(&n->swept, memory_order_relaxed) < v->held_number;
     if ((s.marks && workers_oldest_view(n) < v->held_number) ||
@@ -234,6 +242,7 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
         store_note_spares(n->store);
     }
     if (has_ended) {
+        walk->has_marked |= s.marks;
         walk->cursor = 0;
         walk->groups =
             roles_change(walk, v) | postponed_take(walk, v) | (s.reviews ? 0 : STORE_GROUPS_ALL);

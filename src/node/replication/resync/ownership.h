@@ -27,6 +27,7 @@ struct ownership_cursor {
     uint64_t roles_ring;  /* ring_number of the walk that adapts copies to it (copy_role.h) */
     unsigned groups;      /* that the walk has to look at (store_group_of()); 0: none is due */
     unsigned postponed;   /* groups to look at again; see COPY_REVIEW_POSTPONED */
+    bool     has_marked;  /* a walk has marked the records of the files */
     bool     has_served;  /* in the last view */
     uint8_t  role[CLUSTER_PARTITIONS]; /* enum copy_role in that ring */
 };
@@ -36,7 +37,7 @@ static inline void
 ownership_check(struct worker *w, const struct command *c)
 {
     if (__builtin_expect(w->unverified, 0)) {
-        handoff_revive(w, c->key, c->hash);
+        (void)handoff_revive(w, c->key, c->hash, 0);
     }
 }
 

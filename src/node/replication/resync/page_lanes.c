@@ -88,7 +88,7 @@ pace_follow(struct worker *w, struct page_lanes *all, struct lane *sent)
     usec_t by_cost = from + 2 * (lead->cost_usec < COST_MAX ? lead->cost_usec : COST_MAX);
 
     sent->charged = all->page_bytes < PAGE_SCAN_BYTES ? all->page_bytes : PAGE_SCAN_BYTES;
-    usec_t by_rate = page_pull_charge(w->node, (int64_t)sent->charged, from);
+    usec_t by_rate = page_pull_charge(w, (int64_t)sent->charged, from);
 
     sent->state = LANE_RUNS;
     sent->expected = (uint32_t)(all->page_bytes < FLIGHT_MAX ? all->page_bytes : FLIGHT_MAX);
@@ -126,7 +126,7 @@ page_lanes_run(struct link *l, struct page_lanes *all, uint8_t flags, uint64_t s
 static void
 reply_count(struct worker *w, struct page_lanes *all, const struct lane *a)
 {
-    usec_t by_rate = page_pull_charge(w->node, (int64_t)a->pull.bytes - (int64_t)a->charged, 0);
+    usec_t by_rate = page_pull_charge(w, (int64_t)a->pull.bytes - (int64_t)a->charged, 0);
 
     if (a->pull.bytes > 2 * PAGE_SCAN_BYTES && by_rate > all->lead->next) {
         all->lead->next = by_rate;

@@ -1,5 +1,6 @@
 #include "node/replication/resync/page_pull.h"
 #include "cluster/view.h"
+#include "cluster/view_quorum.h"
 #include "node/flash/flash_admit.h"
 #include "node/peer/peers.h"
 #include "node/wal/wal_buffer.h"
@@ -95,8 +96,13 @@ page_pull_cancel(struct worker *w, struct page_pull *p)
 }
 
 usec_t
-page_pull_charge(struct node *n, int64_t bytes, usec_t from)
+page_pull_charge(const struct worker *w, int64_t bytes, usec_t from)
 {
+    struct node *n = w->node;
+
+    if (view_quorum_hurries(w->view)) {
+        return from;
+    }
     usec_t cost = bytes * USEC_PER_SEC / (int64_t)settings_resync_rate(n->settings);
     usec_t was = atomic_load(&n->pull_at), until;
 
@@ -109,7 +115,7 @@ page_pull_charge(struct node *n, int64_t bytes, usec_t from)
 usec_t
 page_pull_pause(const struct link *l, const struct page_pull *p, size_t bytes, usec_t now)
 {
-    usec_t by_rate = page_pull_charge(l->peers->worker->node, (int64_t)bytes, p->asked);
+    usec_t by_rate = page_pull_charge(l->peers->worker, (int64_t)bytes, p->asked);
     usec_t by_time = now + (now - p->asked);
 
     return by_rate > by_time ? by_rate : by_time;

@@ -50,7 +50,7 @@ void page_pull_postpone(struct page_pull *p, usec_t now);
 void page_pull_cancel(struct worker *w, struct page_pull *p);
 /* Counts so many bytes, or takes them back, from that time on. Returns when resync_rate allows
  * more. */
-usec_t page_pull_charge(struct node *n, int64_t bytes, usec_t from);
+usec_t page_pull_charge(const struct worker *w, int64_t bytes, usec_t from);
 /* Returns the earliest time for the next request, after a reply of that size. */
 usec_t page_pull_pause(const struct link *l, const struct page_pull *p, size_t bytes, usec_t now);
 

@@ -5,7 +5,7 @@
 #include "node/replication/missed_writes.h"
 #include "node/replication/quorum.h"
 #include "node/replication/resync/handoff.h"
-#include "node/replication/resync/last_stop.h"
+#include "node/replication/resync/restored.h"
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
 
@@ -111,7 +111,7 @@ newer_offer(void *arg, const struct store_record *r)
     /* A page of large values would overflow the link. The handoff replaces their tombstones. A key
      * above level one must not miss meanwhile, so its primary has to ask for the value. */
     bool is_large = r->pinned || r->place != 0;
-    bool is_outdated = last_stop_outdates(w, r);
+    bool is_outdated = restored_worth(w->node, w->view, r) != START_TO_VERIFY;
 
     if (r->version > theirs->version + 1 &&
         (is_outdated || (is_large && worker_level_of(w, r->key) == WRITE_LEVEL_ONE))) {
@@ -159,7 +159,7 @@ owner_has_judged(const struct worker *w, struct slice key, uint64_t hash)
         const struct view_node *n = &v->node[owner[i]];
 
         if (owner[i] != v->self && n->serving && !n->is_behind &&
-            last_stop_has_owner(w, n->info.id, key, hash)) {
+            restored_has_owner(w, n->info.id, key, hash)) {
             return true;
         }
     }

@@ -240,6 +240,7 @@ resync_run(struct peers *p, usec_t now)
         }
     }
     if (w->index == 0) {
+        parting_step(p, now);
         copy_keep_review(w, all && v->copies != 0 && v->part != VIEW_PART_PRIORITY);
         page_scan_tidy(w);
     }

@@ -1,0 +1,189 @@
+#include "membership/decisions/membership_enter.h"
+#include "cluster/view_quorum.h"
+#include "membership/agreement/membership_facts.h"
+#include "membership/agreement/membership_majority.h"
+#include "membership/agreement/membership_votes.h"
+#include "membership/gossip/membership_members.h"
+#include "membership/knowledge/membership_life.h"
+#include "membership/knowledge/membership_others.h"
+#include "membership/knowledge/membership_ring.h"
+#include "membership/knowledge/membership_rival.h"
+#include "membership/knowledge/membership_saved.h"
+#include "membership/knowledge/membership_start.h"
+#include "membership/repair/membership_anti_entropy.h"
+#include "membership/repair/membership_coverage.h"
+#include "membership/repair/membership_former_keys.h"
+
+#define ASK_EVERY (USEC_PER_SEC / 2) /* for the profile "lan"; see membership_scale() */
+
+static void
+note_once(struct membership *c, enum membership_event_kind kind, bool on)
+{
+    if ((c->enter->noted >> kind & 1) == 0 && MEMBERSHIP_NOTE(c, kind, .on = on)) {
+        c->enter->noted |= 1U << kind;
+    }
+}
+
+/* Uses the saved ring if it is the later one, and tells the other nodes. */
+static void
+ring_tell(struct membership *c, usec_t now)
+{
+    bool is_first = c->start->told_at == 0;
+
+    if (!membership_facts_heard(c, &c->saved->rings, true, now)) {
+        membership_votes_learn(c, &c->saved->rings, now);
+    }
+    for (struct swim_member m = SWIM_OTHERS; is_first && swim_member_next(c->swim, &m);) {
+        if (m.state == MEMBER_ALIVE && m.info->ring_digest != c->digest) {
+            membership_call(c, &m.info->addr);
+        }
+    }
+    membership_start_on_action(c, START_TELL, now);
+    membership_majority_step(c, now);
+}
+
+void
+membership_enter_on_ring(struct membership *c, const struct vote_ring *r,
+                         const struct ring_entries *entries, usec_t now)
+{
+    if (c->self.phase == PHASE_JOINING && membership_rival_meet(c, r, entries, now) == START_TELL) {
+        ring_tell(c, now);
+    }
+}
+
+/* Requests a node's ring, which may arrive later than its member info. */
+static void
+ring_ask(struct membership *c, usec_t now)
+{
+    const struct member_info *peer = membership_start_find_ring(c, now);
+
+    if (peer == NULL) {
+        note_once(c, MEMBERSHIP_AWAITS, true);
+    }
+    if (now >= c->enter->ask_at) {
+        c->enter->ask_at = now + membership_scale(c, ASK_EVERY);
+        if (peer != NULL) {
+            membership_call(c, &peer->addr);
+        }
+    }
+    membership_wake_by(c, c->enter->ask_at);
+}
+
+/* Makes this a node without a last run. The driver then removes the records. */
+static void
+records_discard(struct membership *c, enum start_reason reason, usec_t now)
+{
+    if (membership_saved_forget(c)) {
+        membership_data_is_damaged(c);
+        membership_former_keys_forget(c);
+        membership_coverage_on_records(c, 0, now, now);
+        membership_start_on_action(c, START_DISCARD, now);
+        note_once(c, MEMBERSHIP_DISCARDS, reason == START_NOT_IN_RING);
+        c->out.view_next = now;
+    }
+}
+
+void
+membership_log_is_damaged(struct membership *c, usec_t now)
+{
+    c->self.first_run = c->self.nonce;
+    membership_announce(c, now);
+}
+
+/* A node without files or without a place has none of the quorum keys. Until it has seen most owners
+ * of each serve, it must not make up a majority with a node that may lack the latest writes. */
+static void
+empty_follow(struct membership *c)
+{
+    const struct view *v = c->view;
+    const struct ring_entry *own = membership_self_entry(c);
+    struct membership_enter *s = c->enter;
+
+    if (s->quorum != ENTER_FILLED && own && own->run == c->self.nonce && !c->out.view_stale) {
+        bool has_none = c->self.first_run >= c->self.nonce || own->state == RING_JOINING;
+
+        s->quorum = (has_none || s->quorum == ENTER_EMPTY) && view_quorum_orphaned_count(v) > 0
+                        ? ENTER_EMPTY
+                        : ENTER_FILLED;
+    }
+    if ((s->quorum == ENTER_EMPTY && v->has_hider) != ((c->self.ring_ops & CLUSTER_EMPTY) != 0)) {
+        c->self.ring_ops ^= CLUSTER_EMPTY;
+        c->out.tell_ready = c->out.view_stale = true;
+    }
+}
+
+/* A node that drops its records loses writes that earlier nodes count on. */
+static void
+loss_follow(struct membership *c, const struct start_answer *a)
+{
+    if (a->worth[START_LAST][WRITE_LEVEL_ALL] == START_IF_CONFIRMED ||
+        a->worth[START_EARLIER][WRITE_LEVEL_ALL] == START_IF_CONFIRMED) {
+        c->out.tell_ready |= c->self.first_run != c->self.nonce;
+        c->self.first_run = c->self.nonce;
+        note_once(c, MEMBERSHIP_LOST_WRITES, true);
+    }
+}
+
+static struct start_answer
+answer_get(struct membership *c, usec_t now)
+{
+    struct start_progress progress = {
+        .is_marked = !c->anti_entropy->ring_missed && !view_has_past(c->view),
+        .is_comparing = membership_anti_entropy_may_lack_writes(c),
+    };
+    struct start_answer a = membership_start_ask(c, progress, now);
+
+    if (membership_start_take_worth(c, &a)) {
+        membership_anti_entropy_request(c, REASON_OTHER_LACKS, now);
+    }
+    return a;
+}
+
+static enum start_action
+entered_step(struct membership *c, usec_t now)
+{
+    struct start_answer a = { .action = START_RESYNC };
+
+    /* The end of the start has to reach the view too. */
+    if (membership_start_is_open(c) || view_restored_has_doubts(&c->view->restored) ||
+        (c->self.phase == PHASE_SYNCING && !membership_others_serve(c))) {
+        a = answer_get(c, now);
+    }
+    if (c->saved->was_out && a.worth[START_LAST][WRITE_LEVEL_ALL] == START_HIDDEN &&
+        c->start->awaited != 0 && membership_gone_since(c, c->start->awaited, now) != INT64_MAX) {
+        note_once(c, MEMBERSHIP_BEHIND, true);
+    }
+    loss_follow(c, &a);
+    empty_follow(c);
+    return a.action;
+}
+
+enum start_action
+membership_enter_step(struct membership *c, usec_t now)
+{
+    if (c->self.phase != PHASE_JOINING) {
+        return entered_step(c, now);
+    }
+    struct start_answer a = answer_get(c, now);
+
+    if (a.action == START_TELL) {
+        if (a.reason == START_OUTAGE) {
+            note_once(c, MEMBERSHIP_OUTAGE, true);
+        }
+        ring_tell(c, now);
+        a = answer_get(c, now); /* its votes may have brought a later ring */
+    }
+    if (a.action == START_DISCARD) {
+        records_discard(c, a.reason, now);
+    } else if (a.action == START_MARK && !c->start->has_marked) {
+        membership_anti_entropy_on_doubts(c);
+    } else if (a.reason == START_NEEDS_RING || a.reason == START_FOLLOWS) {
+        ring_ask(c, now);
+    }
+    if (a.action == START_DISCARD || membership_discards(c)) {
+        membership_wake_by(c, now + USEC_PER_MSEC);
+        return START_WAIT;
+    }
+    membership_start_on_action(c, a.action, now);
+    return a.action == START_MARK ? START_WAIT : a.action;
+}
