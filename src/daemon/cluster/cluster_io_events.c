@@ -68,6 +68,9 @@ cluster_io_take_seeds(struct cluster_io *g)
     if (membership_seeds_unresolved(g->membership, unresolved)) {
         cluster_io_hurry(g);
     }
+    if (count > 0) {
+        seeds_put_first(g->seeds, addr, count);
+    }
     if (news || added_news) {
         log_line(LOG_LEVEL_INFO, "cluster: %zu seed addresses", count + added_count);
         membership_seeds(g->membership, addr, count, g->config.loop->now, &out);

@@ -83,6 +83,7 @@ entry_add(struct seed_lookup_result *r, struct slice text, uint16_t port, struct
             return ERR_OK;
         }
     }
+    r->begins_with_name |= r->count == 0;
     return buf_add(&r->names, entry, strlen(entry) + 1)
                ? ERR_OK
                : err_set(d, ERR_NOMEM, "out of memory for the seeds");

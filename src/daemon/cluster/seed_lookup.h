@@ -16,7 +16,8 @@
 struct seed_lookup_result {
     struct addr addr[SEED_LOOKUP_MAX];
     size_t count;
-    struct buf names; /* further entries, each followed by a NUL */
+    struct buf names;      /* further entries, each followed by a NUL */
+    bool begins_with_name; /* the first of those is listed before all addresses */
 };
 
 /* Adds an address, unless it is there already or there is no room. */

@@ -54,6 +54,7 @@ struct seeds {
     unsigned         unresolved;
     struct addr addr[SEEDS_MAX];
     size_t           count;
+    struct addr      first;    /* see seeds_put_first(); zero: none */
 };
 
 static void
@@ -292,17 +293,45 @@ addr_order(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct addr));
 }
 
+/* Returns the first listed address, or zero. The depth is limited, since a file may name itself. */
+static struct addr
+first_find(struct seeds *s)
+{
+    const struct seed_lookup_result *r = &s->root;
+    bool is_ordered = true;
+    struct addr first = { .port = 0 };
+
+    for (unsigned depth = 0; r->begins_with_name; depth++) {
+        const struct entry *e = r->names.len > 0 ? entry_find(s, r->names.ptr, clock_now()) : NULL;
+
+        if (e == NULL || depth == SEEDS_ENTRIES_MAX || strncmp(e->text, "srv:", 4) == 0) {
+            return first;
+        }
+        is_ordered = strncmp(e->text, "file:", 5) == 0;
+        r = &e->found;
+    }
+    for (size_t i = 0; i < r->count && (i == 0 || !is_ordered); i++) {
+        const struct addr *a = &r->addr[i];
+        int by_family = addr_is_v4(&first) - addr_is_v4(a);
+
+        first = i == 0 || (by_family != 0 ? by_family : addr_order(a, &first)) < 0 ? *a : first;
+    }
+    return first;
+}
+
 static void
 seeds_publish(struct seeds *s, struct seed_lookup_result *all, const struct progress *p)
 {
     unsigned before = s->unresolved;
+    struct addr first = first_find(s);
     bool differs;
 
     qsort(all->addr, all->count, sizeof *all->addr, addr_order);
-    differs = all->count != s->count ||
+    differs = all->count != s->count || addr_order(&first, &s->first) != 0 ||
               memcmp(all->addr, s->addr, all->count * sizeof *all->addr) != 0;
     memcpy(s->addr, all->addr, all->count * sizeof *all->addr);
     s->count = all->count;
+    s->first = first;
     s->news = s->news || differs;
     s->unresolved = p->pending + p->failed;
     s->is_done = p->pending == 0;
@@ -429,6 +458,19 @@ seeds_get(struct seeds *s, struct addr ret[SEEDS_MAX], bool *ret_news)
     }
     pthread_mutex_unlock(&s->lock);
     return count;
+}
+
+void
+seeds_put_first(struct seeds *s, struct addr *addr, size_t count)
+{
+    pthread_mutex_lock(&s->lock);
+    for (size_t i = 1; i < count; i++) {
+        if (addr_order(&addr[i], &s->first) == 0) {
+            addr[i] = addr[0];
+            addr[0] = s->first;
+        }
+    }
+    pthread_mutex_unlock(&s->lock);
 }
 
 bool

@@ -42,6 +42,9 @@ void seeds_wait(struct seeds *s, usec_t timeout);
 /* Copies the known addresses, sorted, and returns their count.  *ret_news is true if they have
  * changed since the last call with a ret_news; NULL is allowed. */
 size_t seeds_get(struct seeds *s, struct addr ret[SEEDS_MAX], bool *ret_news);
+/* Moves the first listed of these addresses to the front. Of a name, that is the lowest address,
+ * and IPv4 goes first. An SRV record has no order. */
+void seeds_put_first(struct seeds *s, struct addr *addr, size_t count);
 /* True if a known address has this port. */
 bool seeds_have_port(struct seeds *s, uint16_t port);
 /* Counts the entries that have failed their last lookup, or have not ended their first. */
