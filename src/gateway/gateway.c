@@ -560,6 +560,9 @@ gateway_new(const struct gateway_config *config, usec_t now)
     self = &g->config.self;
     self->id = rng_next(&g->rng) | UINT64_C(1) << 63; /* names and addresses are not unique */
     self->features |= CLUSTER_GATEWAY;
+    if (config->settings->cluster.cluster_port > 0) { /* the nodes may have it as a seed */
+        self->features |= (uint64_t)config->settings->cluster.cluster_port << CLUSTER_SEEDS_SHIFT;
+    }
     member_level_set(self, MEMBER_LEVEL);
     memcpy(self->zone, config->settings->cluster.zone,
            strnlen(config->settings->cluster.zone, CLUSTER_ZONE_MAX));

@@ -43,7 +43,8 @@ static uint64_t
 node_digest(const struct view_node *n)
 {
     bool is_live = n->state < MEMBER_DEAD;
-    bool is_isolated = is_live && n->info.search != SEARCH_DONE;
+    bool searches = is_live && n->info.search != SEARCH_DONE;
+    uint64_t search = !searches ? 0 : cluster_member_has_founded(&n->info) ? 4 : 2;
     uint64_t part[] = { n->info.id,
                         is_live ? MEMBER_ALIVE : n->state,
                         is_live ? n->info.nonce : view_node_is_unreachable(n),
@@ -51,7 +52,7 @@ node_digest(const struct view_node *n)
                         is_live ? (uint64_t)n->info.keys << 8 | n->info.phase : 0,
                         is_live ? hash_bytes(&n->info.addr, sizeof n->info.addr) : 0 };
 
-    return n->is_superseded ? 0 : hash_bytes(part, sizeof part) + 2 * (uint64_t)is_isolated;
+    return n->is_superseded ? 0 : hash_bytes(part, sizeof part) + search;
 }
 
 uint64_t

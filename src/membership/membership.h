@@ -205,7 +205,7 @@ void membership_evidence(struct membership *c, node_id id, enum member_evidence 
  */
 void membership_locked_out(struct membership *c, usec_t now, struct membership_out *out);
 bool membership_is_locked_out(const struct membership *c);
-/* Replaces all seeds by the resolved addresses of the setting join. */
+/* Replaces all seeds by the resolved addresses of the setting join, the first listed one first. */
 void membership_seeds(struct membership *c, const struct addr *addr, size_t count,
                       usec_t now, struct membership_out *out);
 /* Adds seeds that are not of that setting. */
@@ -220,6 +220,11 @@ bool membership_seeds_unresolved(struct membership *c, unsigned count);
 /* Reports which node has answered a push/pull of this one; 0: none. It may be this process itself.
  * The next call with an output acts on it. */
 void membership_call_ended(struct membership *c, const struct addr *called, node_id id);
+/* The same for a push/pull that has ended with a refused connection. */
+void membership_call_refused(struct membership *c, const struct addr *called);
+/* Reports the address that a connected gateway would have as a node. The next call with an output
+ * acts on it. */
+void membership_gateway_linked(struct membership *c, const struct addr *addr);
 /* Call after a live setting of this process has changed. */
 void membership_follow_settings(struct membership *c, usec_t now, struct membership_out *out);
 /* True if another member has been alive in this run, and so knows this node's address. */

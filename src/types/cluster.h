@@ -68,7 +68,8 @@ enum cluster_gap {
 /* it lets a witness vote, and limits the voters by zones; without a weight, it is a witness */
 #define CLUSTER_WITNESSES    0x200000u
 #define CLUSTER_RESTART_SHIFT 29 /* three bits: cluster_restart_bits() */
-/* The upper half describes its seeds. Older releases relay it, unlike a new field. */
+/* The upper half describes its seeds. Older releases relay it, unlike a new field. For a gateway
+ * it is the setting cluster_port, or 0. */
 #define CLUSTER_SEEDS_SHIFT  32
 
 /* In member_info.ring_ops: the node is ready for the change that follows the ring of ring_digest.
@@ -78,7 +79,7 @@ enum cluster_gap {
 #define CLUSTER_HIDES (1u << 30)
 /* Likewise: it has lost its files or its place, and may have copied only from nodes that hide. */
 #define CLUSTER_EMPTY (1u << 28)
-#define CLUSTER_START_BITS (CLUSTER_HIDES | CLUSTER_EMPTY)
+#define CLUSTER_START_BITS (CLUSTER_HIDES | CLUSTER_EMPTY | CLUSTER_FOUNDED)
 
 /* The state of a node's flash device, in rising order of severity. */
 enum cluster_device {
@@ -98,6 +99,8 @@ enum {
 
 /* How far a node is in finding its cluster: cluster/isolation.h. Nodes exchange these numbers. */
 enum member_search { SEARCH_DONE, SEARCH_MINORITY, SEARCH_MAJORITY };
+/* In member_info.ring_ops, until SEARCH_DONE: it has founded a cluster without its missing seeds */
+#define CLUSTER_FOUNDED (1u << 29)
 /* Whether the setting join leads to the cluster: the row "seeds" of "stats cluster". */
 enum cluster_join { JOIN_NONE, JOIN_OK, JOIN_STALE, JOIN_UNRESOLVED };
 
@@ -169,6 +172,18 @@ static inline bool
 cluster_member_is_witness(const struct member_info *m)
 {
     return m->weight == 0 && (m->features & CLUSTER_WITNESSES) != 0;
+}
+
+static inline bool
+cluster_member_has_founded(const struct member_info *m)
+{
+    return (m->ring_ops & CLUSTER_FOUNDED) != 0;
+}
+
+static inline bool
+cluster_member_is_isolated(const struct member_info *m)
+{
+    return m->search != SEARCH_DONE && !cluster_member_has_founded(m);
 }
 
 static inline uint32_t

@@ -27,7 +27,7 @@
 /* -- a world ----------------------------------------------------------------------------------- */
 
 enum flight_kind { DATAGRAM, STATE_ASKED, STATE_ANSWERED, PROBE, PROBE_ANSWERED, PROBE_REFUSED,
-                   SHUT_OUT };
+                   STATE_REFUSED, SHUT_OUT };
 
 struct flight {
     struct flight   *next;
@@ -260,6 +260,9 @@ arrive(struct flight *f)
     if (f->kind == PROBE && !n->control && world.refuses) {
         fly(PROBE_REFUSED, f->to, f->from, SLICE(""));
     }
+    if (f->kind == STATE_ASKED && !n->control && world.refuses && world.node[f->from].searches) {
+        fly(STATE_REFUSED, f->to, f->from, SLICE(""));
+    }
     if (!n->control || world.cut[f->from][f->to]) {
         return;
     }
@@ -287,6 +290,10 @@ arrive(struct flight *f)
         break;
     case PROBE_REFUSED:
         membership_evidence(n->control, id_of(f->from), EVIDENCE_REFUSED, world.now, &out);
+        break;
+    case STATE_REFUSED:
+        membership_call_refused(n->control, &from);
+        membership_tick(n->control, world.now, &out);
         break;
     case SHUT_OUT:
         membership_locked_out(n->control, world.now, &out);

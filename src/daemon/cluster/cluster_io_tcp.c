@@ -36,6 +36,19 @@ gateway_keep_alive(struct cluster_io *g, int fd)
     }
 }
 
+/* The setting join may name a gateway. A tenant's gateway is not trusted with that. */
+static void
+gateway_note(struct cluster_io *g, const struct addr *from, const struct peer_hello *h)
+{
+    struct addr addr = *from;
+
+    addr.port = (uint16_t)(h->features >> CLUSTER_SEEDS_SHIFT);
+    if (addr.port != 0 && h->tenant == NULL) {
+        membership_gateway_linked(g->membership, &addr);
+        cluster_io_hurry(g);
+    }
+}
+
 static void
 gossip_on_linked(void *arg, const struct channel *channel, const struct addr *from,
                  const struct peer_hello *h)
@@ -56,6 +69,7 @@ gossip_on_linked(void *arg, const struct channel *channel, const struct addr *fr
     }
     if (is_gateway) {
         gateway_keep_alive(g, taken.fd);
+        gateway_note(g, from, h);
     }
     (void)sockaddr_of(from, &sa);
     peer = sockaddr_conv_of(&sa);
@@ -356,7 +370,11 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
     struct membership_out out;
 
     if (r->purpose == PEER_SYNC) {
-        membership_call_ended(g->membership, &r->addr, answerer_of(g, r));
+        if (failed && r->error == ECONNREFUSED) {
+            membership_call_refused(g->membership, &r->addr);
+        } else {
+            membership_call_ended(g->membership, &r->addr, answerer_of(g, r));
+        }
         cluster_io_hurry(g); /* this may run within cluster_io_apply() */
     }
     if (r->end == CLUSTER_CONNS_DONE) {

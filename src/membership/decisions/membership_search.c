@@ -3,6 +3,7 @@
 #include "membership/gossip/membership_members.h"
 #include "membership/knowledge/membership_identity.h"
 #include "membership/knowledge/membership_life.h"
+#include "membership/knowledge/membership_saved.h"
 #include "node/core/node.h"
 #include "proto/gossip_codec.h"
 
@@ -13,6 +14,8 @@
 #define CALLED_ROUNDS    3  /* in which the members call a seed that has restarted */
 #define OLD_CALL_ROUNDS  28 /* the same for members before 0.5.0, which call every 5 to 15 s */
 #define SEEDS_AT_ONCE    3  /* SWIM calls that many new seeds itself */
+#define SEEDS_PER_ROUND  16 /* that a node calls while it searches alone */
+#define FOUND_AFTER      (12 * USEC_PER_SEC)   /* in which the missing seeds can start, or answer */
 #define SWEEP_AFTER      (200 * USEC_PER_MSEC) /* before it would found a cluster */
 
 static uint64_t
@@ -40,23 +43,53 @@ membership_search_init(struct membership *c, const struct membership_config *con
 
 /* -- the members of the last run --------------------------------------------------------------- */
 
+/* A member without an address counts for the majority, but is not called. */
+static void
+former_add(struct isolation *s, node_id id, const struct addr *addr)
+{
+    if (s->former_count < ISOLATION_PEERS) {
+        s->former[s->former_count++] =
+            (struct isolation_peer){ addr != NULL ? *addr : (struct addr){ .port = 0 }, id };
+    }
+}
+
+static bool
+former_can_be_called(const struct isolation *s)
+{
+    return s->former_count > 0 && s->former[0].addr.port != 0;
+}
+
 void
 membership_search_restore(struct membership *c, struct slice saved_ring)
 {
     struct isolation *s = &c->search->isolation;
     uint64_t join = c->search->first_join;
+    bool lists_members = false; /* its release does, so an empty list means that it had none */
+    bool is_unmoved = false;
     struct gossip_codec_reader r;
     struct gossip_message m;
 
     if (s->former_count > 0 || !settings_has_join(c->settings) ||
-        gossip_codec_open(&r, saved_ring, c->label) != GOSSIP_CODEC_OK ||
-        r.header.from != c->self.id) {
+        gossip_codec_open(&r, saved_ring, c->label) != GOSSIP_CODEC_OK) {
         return;
     }
-    while (s->former_count < ISOLATION_PEERS && gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK) {
-        if (m.kind == GOSSIP_ALIVE && (m.info->nonce == join || m.info->ready == join)) {
-            s->former[s->former_count++] = (struct isolation_peer){ m.info->addr, m.id };
+    while (gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK) {
+        lists_members |=
+            m.kind == GOSSIP_ALIVE || (m.kind == GOSSIP_DIGEST && m.digest == MEMBERSHIP_SEEDS);
+        if (m.kind == GOSSIP_ALIVE) {
+            is_unmoved =
+                r.header.from == c->self.id && (m.info->nonce == join || m.info->ready == join);
+            former_add(s, m.id, is_unmoved ? &m.info->addr : NULL);
         }
+    }
+    for (const struct ring_entry *op = NULL;
+         !lists_members && ring_entries_next(c->saved->rings.used, &op);) {
+        if (op->kind == RING_ENTRY_MEMBER && op->state != RING_REPLACED) {
+            former_add(s, op->node, NULL);
+        }
+    }
+    if (s->former_count == 1 && !is_unmoved) {
+        s->former_count = 0; /* a node that was alone has to find its new seeds */
     }
 }
 
@@ -64,7 +97,7 @@ membership_search_restore(struct membership *c, struct slice saved_ring)
 static bool
 misses_former(const struct membership *c)
 {
-    return isolation_holds(c->view) ||
+    return isolation_searches(c->view) ||
            (!c->search->has_met && c->search->isolation.former_count > 1);
 }
 
@@ -100,6 +133,11 @@ membership_search_save(const struct membership *c, struct buf *out)
     struct gossip_message m = { .kind = GOSSIP_ALIVE, .info = &info };
     bool ok = true;
 
+    if (s->former_count == 0) {
+        /* Without a list, the ring would count. This node alone, with other seeds, does not. */
+        info = (struct member_info){ .id = c->self.id };
+        return gossip_codec_append(&m, out);
+    }
     for (unsigned i = 0; ok && i < s->former_count; i++) {
         info.id = s->former[i].id;
         info.addr = s->former[i].addr;
@@ -115,10 +153,7 @@ membership_search_on_seeds(struct membership *c, const struct addr *addr, size_t
 {
     struct membership_search *s = c->search;
 
-    s->isolation.seed_count = count < ISOLATION_SEEDS ? count : ISOLATION_SEEDS;
-    for (size_t i = 0; i < s->isolation.seed_count; i++) {
-        s->isolation.seed[i] = addr[i];
-    }
+    isolation_set_seeds(&s->isolation, addr, count);
     s->judged_view = 0;
     if (!s->has_met && count > SEEDS_AT_ONCE && s->sweep_at == 0) {
         s->sweep_at = now + SWEEP_AFTER;
@@ -146,6 +181,20 @@ membership_call_ended(struct membership *c, const struct addr *called, node_id i
     c->search->judged_view = 0;
 }
 
+void
+membership_call_refused(struct membership *c, const struct addr *called)
+{
+    membership_call_ended(c, called, 0);
+    isolation_note_refusal(&c->search->isolation, called);
+}
+
+void
+membership_gateway_linked(struct membership *c, const struct addr *addr)
+{
+    isolation_note_gateway(&c->search->isolation, addr);
+    c->search->judged_view = 0;
+}
+
 /* -- calls ------------------------------------------------------------------------------------- */
 
 static void
@@ -167,21 +216,43 @@ sweep_run(struct membership *c)
     }
 }
 
+/* SWIM calls a seed only every 5 to 15 s, and rarely once it has a peer. */
+static void
+seeds_call(struct membership *c, unsigned round)
+{
+    const struct isolation *s = &c->search->isolation;
+    bool searches = c->self.search != SEARCH_DONE;
+    /* A sole seed may have drained, and return alone. A name can give it two addresses. */
+    unsigned every = searches || s->seed_count <= 2 ? 1 : SEED_CALL_ROUNDS;
+    size_t turn = round % every == 0 ? round / every % s->seed_count : SIZE_MAX;
+
+    if (searches && swim_alive(c->swim) <= 1) {
+        for (size_t i = 0; i < s->seed_count && i < SEEDS_PER_ROUND; i++) {
+            call(c, &s->seed[((size_t)round * SEEDS_PER_ROUND + i) % s->seed_count]);
+        }
+        return;
+    }
+    if (c->search->has_met && turn != SIZE_MAX) {
+        call(c, &s->seed[turn]); /* it may be a member's second address */
+    }
+    if (turn != 0 && !isolation_has_live_seed(s, c->view)) {
+        call(c, &s->seed[0]); /* it would found another cluster if it started now */
+    }
+}
+
 static void
 round_run(struct membership *c)
 {
     const struct isolation *s = &c->search->isolation;
     const struct view *v = c->view;
     const struct addr *stopped = isolation_find_stopped_seed(s, v);
-    bool is_isolated = c->self.search != SEARCH_DONE;
+    bool searches = c->self.search != SEARCH_DONE;
     unsigned round = c->search->rounds++;
-    /* A sole seed may have drained, and return alone. A name can give it two addresses. */
-    unsigned every = is_isolated || s->seed_count <= 2 ? 1 : SEED_CALL_ROUNDS;
 
-    if (c->search->is_first && is_isolated) {
+    if (searches) {
         c->search->judged_view = 0; /* its wait may end */
     }
-    if (stopped != NULL && !is_isolated) {
+    if (stopped != NULL && !searches) {
         call(c, stopped);
         return;
     }
@@ -194,9 +265,8 @@ round_run(struct membership *c)
             call(c, &s->former[i].addr);
         }
     }
-    /* SWIM rarely calls seeds once it has a peer. One may be a member's second address. */
-    if (c->search->has_met && s->seed_count > 0 && round % every == 0) {
-        call(c, &s->seed[round / every % s->seed_count]);
+    if (s->seed_count > 0) {
+        seeds_call(c, round);
     }
 }
 
@@ -208,7 +278,7 @@ static bool
 may_be_called(const struct membership *c)
 {
     const struct membership_search *s = c->search;
-    bool is_missed = s->had_peers && s->isolation.former_count == 0 && !s->has_met;
+    bool is_missed = s->had_peers && !former_can_be_called(&s->isolation) && !s->has_met;
 
     return s->rounds < (is_missed ? membership_scale_up(c, OLD_CALL_ROUNDS) : CALLED_ROUNDS);
 }
@@ -225,6 +295,31 @@ search_next(struct membership *c)
     return s->is_first ? isolation_next_of_first(c->view, may_be_called(c)) : next;
 }
 
+/* True if this node, which still searches, has a cluster without its missing seeds. */
+static bool
+has_founded(struct membership *c, usec_t now)
+{
+    struct membership_search *s = c->search;
+    enum isolation_ground ground = isolation_find_ground(&s->isolation, c->view);
+
+    s->founds_at = ground != GROUND_MET ? 0 : s->founds_at != 0 ? s->founds_at : now + FOUND_AFTER;
+    return cluster_member_has_founded(&c->self) || ground == GROUND_FOUNDED ||
+           (ground == GROUND_MET && now >= s->founds_at) ||
+           (ground == GROUND_FIRST_SEED && !may_be_called(c));
+}
+
+static void
+seeds_publish(const struct membership *c, enum cluster_join join)
+{
+    char missing[sizeof c->node->missing_seeds] = "";
+
+    isolation_print_missing(&c->search->isolation, c->view, missing, sizeof missing);
+    atomic_store(&c->node->seeds, join);
+    spin_lock(&c->node->config.lock);
+    memcpy(c->node->missing_seeds, missing, sizeof missing);
+    spin_unlock(&c->node->config.lock);
+}
+
 /* Returns true if a call may find a node that is missing. */
 static bool
 seeds_judge(struct membership *c)
@@ -232,13 +327,15 @@ seeds_judge(struct membership *c)
     struct membership_search *s = c->search;
     enum cluster_join join =
         settings_has_join(c->settings) ? isolation_judge_seeds(&s->isolation, c->view) : JOIN_NONE;
+    bool lacks_seed = isolation_note_members(&s->isolation, c->view);
 
     if (c->node != NULL) {
-        atomic_store(&c->node->seeds, join);
+        seeds_publish(c, join);
     }
     s->depends_on_calls = swim_alive(c->swim) > 1 && !membership_has_files(c) &&
                           !isolation_has_other_seed(&s->isolation, c->view);
-    return join == JOIN_STALE || misses_former(c) ||
+    return join == JOIN_STALE || lacks_seed || misses_former(c) ||
+           (s->isolation.seed_count > 0 && !isolation_has_live_seed(&s->isolation, c->view)) ||
            isolation_find_stopped_seed(&s->isolation, c->view) != NULL;
 }
 
@@ -248,12 +345,16 @@ view_judge(struct membership *c, usec_t now)
 {
     struct membership_search *s = c->search;
     uint8_t was = c->self.search;
+    uint32_t ring_ops = c->self.ring_ops;
     bool misses_some = seeds_judge(c);
 
     s->judged_view = c->view->number;
     s->round_at = !misses_some ? 0 : s->round_at != 0 ? s->round_at : now + ROUND_EVERY;
     c->self.search = was == SEARCH_DONE ? was : (uint8_t)search_next(c);
-    return c->self.search != was;
+    c->self.ring_ops = c->self.search != SEARCH_DONE && has_founded(c, now)
+                           ? ring_ops | CLUSTER_FOUNDED
+                           : ring_ops & ~CLUSTER_FOUNDED;
+    return c->self.search != was || c->self.ring_ops != ring_ops;
 }
 
 bool

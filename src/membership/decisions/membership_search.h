@@ -5,9 +5,10 @@
  * seeds at a time, and hardly any once it has a peer. So this part calls the other seeds, and the
  * members of the last run.
  *
- * Those members follow the saved ring as GOSSIP_ALIVE, which older releases skip. They count only
- * for the same node with the same seeds: a moved or copied directory must not merge two clusters.
- * Calls to them carry no invitation, so a stranger at such an address stays apart.
+ * Those members follow the saved ring as GOSSIP_ALIVE, which older releases skip. Only the same
+ * node with the same seeds calls them: a moved or copied directory must not merge two clusters.
+ * Calls to them carry no invitation, so a stranger at such an address stays apart. A ring of 0.4.0
+ * or earlier has no such list, so its own nodes count.
  *
  * Tested in t/unit/membership/membership_search.c, t/sim/promises and t/scenarios/isolation.py.
  */
@@ -21,6 +22,7 @@ struct membership_search {
     uint64_t judged_view;  /* number of the view that was judged last; 0: judge again */
     usec_t round_at;       /* the next round of calls; 0: no node is missing */
     usec_t sweep_at;       /* all seeds are called then, unless one has answered; 0: not planned */
+    usec_t founds_at;      /* if GROUND_MET lasts until then; 0: it does not hold */
     unsigned rounds;       /* so far */
     bool is_skipped;       /* membership_config.skips_search */
     bool had_peers;        /* membership_config.had_peers */

@@ -185,6 +185,7 @@ struct node {
     _Atomic(char *)       join;       /* a new seed, as in the join setting, or NULL. The
                                          consumer frees it */
     _Atomic unsigned      seeds;      /* enum cluster_join */
+    char                  missing_seeds[128]; /* that have never answered; under config.lock */
     struct node_keys      keys;
     _Atomic int           accepting;  /* 1 while listeners accept */
     _Atomic bool          recovering; /* keys are unavailable: data is loading, or the cluster

@@ -204,7 +204,7 @@ members_note(struct node_rights *r, const struct view *v)
         }
     }
     r->is_revoked = live > 0 && without_pools == live;
-    r->is_isolated = v->self != VIEW_NO_NODE && v->node[v->self].info.search != SEARCH_DONE;
+    r->is_isolated = v->self != VIEW_NO_NODE && cluster_member_is_isolated(&v->node[v->self].info);
 }
 
 void

@@ -111,7 +111,7 @@ key_probe_execute(struct exec_ctx *x, const struct command *c, struct item *item
     }
     e.host = host_of(r->hosts, r->host_count, x->worker)->index;
     e.owners = owners_of(r, x->worker->view, c->key);
-    e.is_isolated = x->worker->view && isolation_holds(x->worker->view);
+    e.is_isolated = x->worker->view && isolation_searches(x->worker->view);
     e.before = applied = *key_probe_applied(r, e.host, key);
     store_show(r->host[e.host].upkeep_ctx, store_hash(c->key), STORE_VERIFIED | STORE_NO_VALUES,
                version_lower, &e.before);

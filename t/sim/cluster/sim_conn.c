@@ -71,6 +71,7 @@ void
 conn_free(struct conn *c, bool reset)
 {
     struct host *h = c->host;
+    bool is_refused = c->tcp && tcp_is_refused(c->tcp);
 
     conn_unqueue(c);
     if (reset) {
@@ -81,7 +82,11 @@ conn_free(struct conn *c, bool reset)
     if (c->kind == CONN_SYNC_CALL && h->control && h->running) {
         struct addr called = site_addr(c->site);
 
-        membership_call_ended(h->control, &called, c->id);
+        if (is_refused) {
+            membership_call_refused(h->control, &called);
+        } else {
+            membership_call_ended(h->control, &called, c->id);
+        }
         loop_hurry(&h->loop[0]);
     }
     session_free(c->session);

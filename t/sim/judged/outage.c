@@ -172,6 +172,23 @@ gone_replace(struct workload *w, struct episode *e)
     workload_await_ready(w, e->newcomers, may_join_at);
 }
 
+/* Nodes that reach too few seeds refuse quorum keys, until the operator corrects join. */
+static void
+fresh_start_finish(struct workload *w, struct episode *e)
+{
+    bool lacks_seeds = 2 * __builtin_popcount(e->members) <= __builtin_popcount(e->seeds);
+
+    workload_await_ready(w, e->members, 0);
+    if (lacks_seeds && w->testbed->scenario->top_level == LEVEL_QUORUM) {
+        for (unsigned i = 0; i < SCENARIO_MACHINES; i++) {
+            if ((e->members >> i & 1) != 0) {
+                host_set_seeds(&w->testbed->host[i], e->members);
+            }
+        }
+        e->together = now_of(w);
+    }
+}
+
 /* Returns the lowest level at which all acknowledged writes have to outlast the episode. */
 static enum level
 level_that_stays(const struct scenario *s, const struct episode *e)
@@ -202,7 +219,7 @@ outage_play(struct workload *w, struct episode *e)
     if (e->gone != 0) {
         gone_replace(w, e);
     } else if (e->failure == FAILURE_FRESH_START) {
-        workload_await_ready(w, e->members, 0);
+        fresh_start_finish(w, e);
     }
     e->lost_at = e->lost_at < now_of(w) ? e->lost_at : now_of(w);
 }

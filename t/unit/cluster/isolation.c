@@ -79,3 +79,38 @@ Test(isolation, ends_with_a_member_or_with_most_seeds)
         free(v);
     }
 }
+
+Test(isolation, seed_is_not_missing_while_it_refuses_and_a_gateway_has_its_address)
+{
+    struct isolation s = { .seed = { addr_of('1'), addr_of('2'), addr_of('3'), addr_of('4') },
+                           .seed_count = 4 };
+    struct view *v = view_of(1, SEARCH_MAJORITY);
+
+    v->node[0].info.ring_ops = CLUSTER_FOUNDED;
+    isolation_note_refusal(&s, &s.seed[2]);
+    cr_expect(isolation_next(&s, v) == SEARCH_MINORITY, "a firewall may refuse");
+    isolation_note_gateway(&s, &s.seed[2]);
+    cr_expect(isolation_next(&s, v) == SEARCH_DONE);
+    isolation_note(&s, &s.seed[2], 0);
+    cr_expect(isolation_next(&s, v) == SEARCH_MINORITY, "it is silent now");
+    free(v);
+}
+
+Test(isolation, only_seeds_that_have_never_answered_are_listed)
+{
+    struct isolation s = { .seed = { addr_of('2'), addr_of('3'), addr_of('a'), addr_of('4') },
+                           .seed_count = 4 };
+    struct view *v = view_of(1, SEARCH_DONE);
+    char text[64];
+
+    for (size_t i = 0; i < s.seed_count; i++) {
+        isolation_note(&s, &s.seed[i], 0);
+    }
+    cr_expect(isolation_note_members(&s, v));
+    v->count = 1;
+    isolation_print_missing(&s, v, text, sizeof text);
+    cr_expect_str_eq(text, "10.0.0.51:1,10.0.0.52:1");
+    isolation_print_missing(&s, v, text, 20);
+    cr_expect_str_eq(text, "10.0.0.51:1,...");
+    free(v);
+}

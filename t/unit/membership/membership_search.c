@@ -1,5 +1,6 @@
 /* Tests the search for the cluster, the saving of the ring, and the exit of a node. */
 #include "cluster/isolation.h"
+#include "membership/knowledge/membership_saved.h"
 #include "membership_net.h"
 
 static void
@@ -38,15 +39,161 @@ cluster_with_files(int count)
     pass(10 * SEC);
 }
 
-Test(membership_search, nodes_stay_isolated_until_most_of_their_seeds_run)
+static bool
+lacks_seeds(int i)
+{
+    return isolation_lacks_seeds(world.node[i].view);
+}
+
+Test(membership_search, nodes_that_have_met_found_a_cluster_but_lack_seeds_until_most_run)
 {
     start_with_seeds(0, 0, 5);
     start_with_seeds(1, 0, 5);
-    pass(60 * SEC);
+    pass(10 * SEC);
     cr_expect(is_isolated(0) && is_isolated(1));
+    pass(5 * SEC);
+    cr_expect(not(is_isolated(0) || is_isolated(1)));
+    start_with_seeds(5, 0, 5);
+    pass(2 * SEC);
+    cr_expect(not(is_isolated(5)), "a later node does not wait");
+    stop_cleanly(5, true);
+    pass(60 * SEC);
+    cr_expect(lacks_seeds(0) && lacks_seeds(1));
     start_with_seeds(2, 0, 5);
     pass(3 * SEC);
-    cr_expect(not(is_isolated(0) || is_isolated(1) || is_isolated(2)));
+    for (int i = 0; i < 3; i++) {
+        cr_expect(not(is_isolated(i) || isolation_searches(world.node[i].view)));
+    }
+}
+
+Test(membership_search, nodes_of_which_none_is_a_seed_stay_isolated)
+{
+    start_with_seeds(0, 0, 3);
+    start_with_seeds(3, 0, 3);
+    start_with_seeds(4, 0, 3);
+    pass(3 * SEC);
+    stop(0);
+    pass(60 * SEC);
+    cr_expect(is_isolated(3) && is_isolated(4));
+}
+
+Test(membership_search, only_the_first_seed_founds_alone_and_only_if_the_others_refuse)
+{
+    static const struct {
+        const char *why;
+        int node;
+        unsigned unresolved;
+        bool refuses, founds;
+    } rows[] = {
+        { "the first seed", 0, 0, true, true },
+        { "the others are silent", 0, 0, false, false },
+        { "a name does not resolve", 0, 1, true, false },
+        { "the second seed", 1, 0, true, false },
+        { "no seed", 4, 0, true, false },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        int n = rows[i].node;
+
+        world.refuses = rows[i].refuses;
+        start_with_seeds(n, 0, 3);
+        (void)membership_seeds_unresolved(world.node[n].control, rows[i].unresolved);
+        pass(3 * SEC);
+        cr_expect(is_isolated(n), "%s: a member may still call", rows[i].why);
+        pass(rows[i].founds ? 2 * SEC : 60 * SEC);
+        cr_expect(is_isolated(n) != rows[i].founds && lacks_seeds(n), "%s", rows[i].why);
+        stop(n);
+    }
+}
+
+Test(membership_search, members_without_a_live_seed_call_the_first_before_it_founds)
+{
+    world.refuses = true;
+    for (int i = 0; i < 5; i++) {
+        start_with_seeds(i, 0, 3);
+    }
+    pass(10 * SEC);
+    for (int i = 0; i < 3; i++) {
+        stop_cleanly(i, true);
+        pass(5 * SEC);
+    }
+    for (int round = 0; round < 5; round++) {
+        pass(41 * SEC);
+        start_with_seeds(0, 0, 3);
+        pass(2 * SEC);
+        cr_expect(eq(sz, membership_alive(world.node[0].control), 3));
+        pass(5 * SEC);
+        stop_cleanly(0, true);
+    }
+}
+
+Test(membership_search, lone_node_finds_a_returning_seed_within_two_seconds)
+{
+    for (int round = 0; round < 5; round++) {
+        start_with_seeds(5, 0, 4);
+        pass((20 + round) * SEC);
+        start_with_seeds(3, 3, 4);
+        pass(2 * SEC);
+        cr_expect(eq(sz, membership_alive(world.node[5].control), 2));
+        stop(3);
+        stop(5);
+    }
+}
+
+/* Removes what 0.4.0 did not save. */
+static void
+saved_ring_make_old(struct buf *ring)
+{
+    uint16_t label = gossip_codec_label(world.node[0].settings.cluster.cluster_name);
+    struct gossip_codec_reader r;
+    struct gossip_message m;
+    struct buf old = { 0 };
+
+    cr_assert(gossip_codec_open(&r, slice_of(ring->ptr, ring->len), label) == GOSSIP_CODEC_OK);
+    cr_assert(buf_add(&old, ring->ptr, GOSSIP_CODEC_HEADER));
+    while (gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK) {
+        if (m.kind != GOSSIP_ALIVE && (m.kind != GOSSIP_DIGEST || m.digest != MEMBERSHIP_SEEDS)) {
+            cr_assert(gossip_codec_append(&m, &old));
+        }
+    }
+    buf_free(ring);
+    *ring = old;
+}
+
+Test(membership_search, saved_ring_of_any_release_counts_also_with_other_seeds)
+{
+    cluster_with_files(2);
+    for (int is_old = 0; is_old < 2; is_old++) {
+        stop(0);
+        stop(1);
+        for (int i = 0; i < 2; i++) {
+            if (is_old) {
+                saved_ring_make_old(&world.node[i].facts);
+            }
+            set(i, "join", is_old ? "second" : "first");
+            start_with_seeds(i, 0, NODES);
+        }
+        pass(5 * SEC);
+        cr_expect(not(is_isolated(0) || lacks_seeds(0) || lacks_seeds(1)), "old: %d", is_old);
+    }
+}
+
+Test(membership_search, ring_that_was_founded_without_most_seeds_does_not_count)
+{
+    for (int run = 0; run < 4; run++) {
+        for (int i = 0; i < 2; i++) {
+            world.node[i].has_memfile = run == 1;
+            world.node[i].has_disk = run > 1;
+            set(i, "data_dir", run > 1 ? "somewhere" : "");
+            start_with_seeds(i, 0, NODES);
+        }
+        pass(40 * SEC);
+        cr_expect(!is_isolated(0) && lacks_seeds(0) && lacks_seeds(1), "run %d", run);
+        for (int i = 0; i < 2; i++) {
+            world.node[i].has_memfile = true; /* so that it saves its ring */
+            stop(i);
+        }
+    }
 }
 
 Test(membership_search, node_without_join_waits_three_seconds_for_calls)
