@@ -291,6 +291,10 @@ cluster_rules_quorum(struct slice cluster)
     if (is_minority) {
         return FINDING_quorum_no_majority;
     }
+    if (stat_rows_says(cluster, "lacks_seeds", "yes") &&
+        stat_rows_says(cluster, "isolated", "no")) {
+        return FINDING_too_few_seeds;
+    }
     if (2 * stat_rows_number(cluster, "alive") <= stat_rows_number(cluster, "replicas")) {
         return FINDING_quorum_few_nodes;
     }
@@ -312,6 +316,19 @@ cluster_rules_awaits_calls(struct slice cluster)
            !stat_rows_says(cluster, "gateway", "yes") &&
            (stat_rows_says(cluster, "seeds", "none") ||
             (stat_rows_says(cluster, "seeds", "ok") && stat_rows_says(cluster, "members", "1")));
+}
+
+static void
+missing_seeds_check(struct finding_list *l, struct slice head)
+{
+    struct slice missing = stat_rows_find(head, "missing_seeds");
+    bool are_needed =
+        stat_rows_says(head, "lacks_seeds", "yes") || stat_rows_says(head, "seeds", "stale");
+
+    if (missing.len > 0 && stat_rows_says(head, "isolated", "no")) {
+        finding_list_add(l, are_needed ? FINDING_seeds_missing : FINDING_seeds_unused, 0, "%.*s",
+                         FINDING_LIST_ARG(missing));
+    }
 }
 
 /* Adds what only a node knows. */
@@ -342,6 +359,7 @@ node_check(struct finding_list *l, const struct survey *s)
     finding_list_add_if(l, FINDING_versions_differ, s->has_other_release);
     finding_list_add_if(l, FINDING_two_replicas,
                         is_said(stat_rows_find(s->head, "settings_advice")));
+    missing_seeds_check(l, s->head);
     change_check(l, s->head);
     sync_check(l, s->head);
     zones_check(l, s);

@@ -400,6 +400,18 @@ def seeds():
         shows(node, gone="seeds_unresolved")
 
 
+def missing_seeds():
+    ports = free_ports(3)
+    with Cluster(0, wait=False, join=",".join(f"127.0.0.1:{port}" for port in ports),
+                 write_levels="lock:=quorum", **NAMED) as c:
+        node = c.node(c.add(cluster_port=ports[0]))
+        shows(node, "seeds_missing too_few_seeds", gone="isolated")
+        c.add(cluster_port=ports[1])
+        shows(node, "seeds_unused", gone="seeds_missing too_few_seeds")
+        c.add(cluster_port=ports[2])
+        shows(node, gone="seeds_unused")
+
+
 def sole_seed():
     with Cluster(1, **NAMED) as c:
         c.add()
@@ -659,7 +671,7 @@ if __name__ == "__main__":
                      sole_seed, run_without_a_marker, authorities, suspicion, narrowed_tenant,
                      rotation, early_start, small_witness, reserves_that_cannot_grow, overload,
                      stampede, other_regions, regions_half_set_up, long_comparison, flushed_region,
-                     region_that_sends_nothing, removed_files],
+                     region_that_sends_nothing, removed_files, missing_seeds],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")

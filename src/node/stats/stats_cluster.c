@@ -6,6 +6,7 @@
 #define _GNU_SOURCE /* strverscmp() */
 #include "config.h"
 
+#include "cluster/isolation.h"
 #include "cluster/quorum_status.h"
 #include "cluster/view.h"
 #include "node/core/conn_table.h"
@@ -229,7 +230,11 @@ cluster_emit_totals(struct stats_sink *s, const struct view *v)
     const char *problem = problem_text(n), *zone = quorum_status_critical_zone(v);
     int64_t in_state[MEMBER_LEFT + 1] = { 0 }, acting = 0, superseded = 0;
     struct metrics_sum counts;
+    char missing_seeds[sizeof n->missing_seeds];
 
+    spin_lock(&n->config.lock);
+    memcpy(missing_seeds, n->missing_seeds, sizeof missing_seeds);
+    spin_unlock(&n->config.lock);
     for (uint16_t i = 0; i < v->count; i++) {
         in_state[v->node[i].state] += view_is_member(v, i);
         acting += v->node[i].serving && !cluster_member_is_witness(&v->node[i].info);
