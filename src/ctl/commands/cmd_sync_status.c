@@ -25,6 +25,7 @@
 #include <unistd.h>
 
 #define ASK_EVERY (250 * USEC_PER_MSEC)
+#define LONE_WAIT (5 * USEC_PER_SEC) /* without --wait, for a node that has just started alone */
 #define WAIT_MAX  86400 /* seconds */
 
 struct round {
@@ -451,16 +452,19 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
 {
     struct round r = round_of(&c->link, &c->members);
     uint32_t wait;
-    usec_t until;
+    usec_t began = clock_now(), until;
     bool all = false;
     err_t e = server_request_number(c->wait, "wait", 0, WAIT_MAX, 0, &wait, d);
 
     if (e) {
         return e;
     }
-    until = clock_now() + wait * USEC_PER_SEC;
+    until = began + wait * USEC_PER_SEC;
     for (;;) {
         e = round_run(&r, &all, d);
+        if (!e && c->wait == NULL && cluster_rules_awaits_calls(r.poll.cluster)) {
+            until = began + LONE_WAIT;
+        }
         if ((!e && all) || (e && e != ERR_IO && e != ERR_TIMEOUT) || clock_now() >= until ||
             interrupt_came()) {
             break;

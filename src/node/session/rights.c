@@ -1,10 +1,14 @@
 #include "node/session/rights.h"
+#include "cluster/isolation.h"
 #include "encoding/tokenize.h"
 #include "node/auth/refusal.h"
 #include "node/core/key_rights.h"
 #include "node/core/route.h"
 #include "node/core/tenant.h"
+#include "node/peer/peers.h"
 #include "proto/key_namespace.h"
+
+#define LONE_WAIT (5 * USEC_PER_SEC) /* after the first ring of a node that starts alone */
 
 /* The open forms of the commands with CMD_TENANT_FORMS. */
 static const struct {
@@ -52,6 +56,12 @@ form_is_open(const struct command *c)
     return false;
 }
 
+static bool
+keyless_is_open(const struct command *c)
+{
+    return op_has(c->op, CMD_TENANT) || (op_has(c->op, CMD_TENANT_FORMS) && form_is_open(c));
+}
+
 /* Also turns flush_all into the flush of the tenant's pools. */
 static bool
 keyless_admit(struct client *d, struct command *c)
@@ -61,7 +71,7 @@ keyless_admit(struct client *d, struct command *c)
         /* It may have begun before its client became a tenant. */
         d->begun = d->begun == BEGUN_FLUSH ? BEGUN_NOTHING : d->begun;
     }
-    return op_has(c->op, CMD_TENANT) || (op_has(c->op, CMD_TENANT_FORMS) && form_is_open(c));
+    return keyless_is_open(c);
 }
 
 /* True if the command needs no right to its key. May change its route. */
@@ -164,16 +174,32 @@ first_refuse(struct client *d)
     return ends_line;
 }
 
+/* True if the command needs rights that this node will know within seconds. */
+static bool
+command_waits(const struct client *d, const struct command *c)
+{
+    const struct worker *w = d->worker;
+
+    if (d->tenant->state != TENANT_EARLY || !w->view || !w->peers) {
+        return false;
+    }
+    return isolation_awaits_calls(w->view) && w->now - w->peers->ring_since < LONE_WAIT &&
+           (route_has_key(c) || c->op == OP_FLUSH_ALL || !keyless_is_open(c));
+}
+
 /* As rights_admit(), from the i-th command on. */
 static __attribute__((noinline)) unsigned
 rest_admit(struct client *d, unsigned i, unsigned n, bool *ret_is_cut)
 {
     struct worker *w = d->worker;
 
-    while (i < n && command_admit(d, &w->batch[i], &w->marks[i])) {
+    while (i < n && !command_waits(d, &w->batch[i]) &&
+           command_admit(d, &w->batch[i], &w->marks[i])) {
         i++;
     }
-    if (i == 0 && n > 0) {
+    if (i == 0 && n > 0 && command_waits(d, &w->batch[0])) {
+        peers_hold(w->peers, d);
+    } else if (i == 0 && n > 0) {
         i = 1;
         if (first_refuse(d)) {
             *ret_is_cut = true;

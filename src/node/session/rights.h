@@ -14,7 +14,8 @@
 
 /* Returns how many of the n commands of the worker's batch may run; the client's input is rewound
  * to the others. If the first command is refused, it becomes an error and runs alone. Sets
- * *ret_is_cut if the input has moved. */
+ * *ret_is_cut if the input has moved. In the first seconds of a node that starts alone, a client
+ * is blocked instead while its rights are not known. */
 unsigned rights_admit(struct client *d, unsigned n, bool *ret_is_cut);
 /* Returns RPL_OK, or counts the refusal of a command with a key and returns its error. */
 enum reply_code rights_check_key(struct client *d, const struct command *c);
