@@ -69,9 +69,10 @@ def useless_seeds_isolate_until_the_node_is_its_own():
 
 
 def nodes_that_find_only_each_other_are_isolated():
-    with site(3) as old, site() as c:
-        c.add(join=at(*free_ports(1)))
+    """None of them is a seed."""
+    with site(3) as old, site(join=at(*free_ports(1))) as c:
         c.add()
+        c.node(c.add()).ctl("join", c.seeds(1))
         c.agree()
         with c.gateway("--http=127.0.0.1:0") as gateway:
             for node in *c.running(), gateway:
@@ -91,7 +92,7 @@ def isolated_nodes_grant_no_lock():
         c.add()
         c.agree()
         for node in c.running():
-            is_isolated(node, f"node {node.index}", epoch_pending="no", quorum="refused")
+            shows(node, f"node {node.index}", ready="yes", epoch_pending="no", quorum="refused")
             tap.is_(locks(node), refused, "it refuses all locks")
             tap.is_(node.once(b"set page 0 0 1\r\nx\r\n"), b"STORED\r\n", "but no other key")
         set_join(c.node(0), c.seeds(None))
@@ -101,10 +102,76 @@ def isolated_nodes_grant_no_lock():
 def first_start_needs_most_seeds():
     ports = free_ports(3)
     with site(join=at(*ports)) as c:
-        is_isolated(c.node(c.add(cluster_port=ports[0])), "one of three")
+        is_isolated(c.node(c.add(cluster_port=ports[2])), "one of three")
         c.add(cluster_port=ports[1])
         for node in c.running():
-            is_well(node, "two of three", seeds="ok")
+            is_well(node, "two of three", seeds="ok", missing_seeds=at(ports[0]))
+
+
+def first_listed_seed_founds_the_cluster():
+    ports = sorted(free_ports(3), reverse=True)
+    with site(join=f"localhost:{ports[0]},{at(*ports[1:])}") as c:
+        node = c.node(c.add(cluster_port=ports[0]))
+        is_well(node, "the others refuse", lacks_seeds="yes")
+        tap.ok(node.logs("seeds that have never answered: 127.0.0.1:"), "it warns")
+        c.add(cluster_port=ports[1])
+        is_well(node, "two of three", lacks_seeds="no", alive="2")
+
+
+def nodes_without_most_seeds_serve_all_but_locks():
+    ports = free_ports(5)
+    lock = b"set lock 0 0 1\r\nx\r\n"
+    with site(join=at(*ports), write_levels="lock=quorum") as c:
+        node = c.node(c.add(cluster_port=ports[3]))
+        c.add(cluster_port=ports[4])
+        with c.gateway("--http=127.0.0.1:0", "--join=" + at(*ports)) as gateway:
+            for process in *c.running(), gateway:
+                is_well(process, f"process {process.index}", alive="2")
+                tap.is_(process.once(b"flush_all\r\n"), b"OK\r\n", "it flushes")
+                tap.ok(b"SERVER_ERROR" in process.once(lock), "but grants no lock")
+        said = node.ctl("status")[1]
+        tap.ok(all(at(port) in said for port in ports[:3]), "status names the seeds", said)
+        tap.ok("critical" in said and "too few seeds" in said, "and the refusal", said)
+        set_join(node, at(*ports[3:]), "--all")
+        tap.ok(poll(lambda: node.once(lock) == b"STORED\r\n"), "until the seeds are right")
+
+
+def founded_cluster_forgets_its_flush_when_it_meets_the_real_one():
+    ports = free_ports(3)
+    keys = [b"key:%d" % number for number in range(100)]
+    with site(3) as old, site(join=at(*ports)) as c:
+        with old.conn() as conn:
+            for key in keys:
+                conn.set(key, b"value")
+        node = c.node(c.add(cluster_port=ports[0]))
+        is_well(node, "the first seed")
+        c.add()
+        for node in c.running():
+            is_well(node, "and another node", alive="2")
+        shows(node, "they lack seeds", lacks_seeds="yes")
+        tap.is_(node.once(b"flush_all\r\n"), b"OK\r\n", "they flush")
+        set_join(node, old.seeds(None), "--all")
+        is_well(node, "they join", alive="5")
+        with old.conn() as conn:
+            found = conn.ask(b"get %s\r\n" % b" ".join(keys), b"END\r\n")
+        tap.is_(found.count(b"VALUE "), len(keys), "all keys are left")
+
+
+def commands_wait_in_the_first_seconds_of_a_lone_node():
+    with tempfile.TemporaryDirectory() as top, site() as c:
+        os.chmod(top, 0o755)
+        users, pools = pathlib.Path(top, "users"), pathlib.Path(top, "pools")
+        users.write_text("admin:secret\nshop:secret\n")
+        pools.write_text("shop prefix=shop: users=shop\n")
+        code, said = c.node(c.add(join=None)).ctl("sync-status")
+        tap.ok(code == 0, "sync-status waits", said)
+        with Server("--cluster=yes", "--cluster-port=0", f"--auth-file={users}",
+                    f"--pools-file={pools}") as node:
+            for name, reply in (b"shop", b"CLIENT_ERROR access denied"), (b"admin", b"STORED"):
+                with node.conn() as conn:
+                    conn.set(b"auth", name + b" secret")
+                    said = conn.ask(b"set page 0 0 1\r\nx\r\n")
+                    tap.ok(said.startswith(reply), f"a write by {name.decode()}", said)
 
 
 def drain(c, index):
@@ -263,6 +330,10 @@ if __name__ == "__main__":
             nodes_that_find_only_each_other_are_isolated,
             isolated_nodes_grant_no_lock,
             first_start_needs_most_seeds,
+            first_listed_seed_founds_the_cluster,
+            nodes_without_most_seeds_serve_all_but_locks,
+            founded_cluster_forgets_its_flush_when_it_meets_the_real_one,
+            commands_wait_in_the_first_seconds_of_a_lone_node,
             stale_seeds_show_and_can_be_replaced,
             remembered_members_serve_as_seeds,
             node_that_only_itself_has_as_a_seed_returns,
