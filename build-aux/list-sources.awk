@@ -192,6 +192,7 @@ function tests() {
     parts["t/sim/sites"] = "engine/|judged/(caller|ledger)|cluster/(coroutine|host_|sim_(conn|device|gateway|host|relay))"
     parts["t/sim/regions"] = "engine/|distant/|judged/small_compressor|cluster/(coroutine|host_|sim_(conn|device|gateway|host|relay))"
     parts["t/sim/repairs"] = "engine/|staged/|cluster/(coroutine|host_|sim_(conn|device|gateway|host|relay))"
+    parts["t/sim/starts"] = "engine/|enumerated/|cluster/(coroutine|host_|sim_(conn|device|gateway|host|relay))"
     parts["t/sim/joins"] = parts["t/sim/zones"] = "engine/|large/|swim/member_cache"
     parts["t/sim/scale"] = "engine/|large/|swim/member_cache"
     parts["t/sim/sessions"] = "session/"
