@@ -32,9 +32,7 @@ start_plan_add(struct start_question *q, const struct start_member *m)
 {
     struct start_tally *t = &q->tally;
     /* Before this node serves, the rings of the others tell whether they have served. */
-    bool is_unheard = m->presence == START_ABSENT
-                          ? !m->is_replaced
-                          : q->serves && is_offering(m);
+    bool is_unheard = m->presence == START_ABSENT ? !m->is_replaced : q->serves && is_offering(m);
 
     assert(m->is_live || m->presence <= START_ABSENT);
     t->lacks_live |= m->presence == START_ABSENT;
@@ -181,7 +179,8 @@ while_gathering(const struct start_question *q, struct start_answer *a)
     if (q->others_went_on) {
         return because(a, START_NEEDS_RING, START_WAIT);
     }
-    if (q->has_entry && !q->others_serve && (entry_is_lost || !q->all_are_back || !q->is_saved_ring)) {
+    if (q->has_entry && !q->others_serve &&
+        (entry_is_lost || !q->all_are_back || !q->is_saved_ring)) {
         return START_TELL; /* another node has ended its wait */
     }
     if (q->all_are_back && q->with_same_ring && !q->was_behind) {

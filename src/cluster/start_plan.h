@@ -21,8 +21,8 @@
 
 #include <stdbool.h>
 
-#define START_LEVELS (WRITE_LEVEL_QUORUM + 1)
-#define START_HIDES  (30 * USEC_PER_SEC) /* for absent nodes: machines do not start all at once */
+#define START_LEVELS   (WRITE_LEVEL_QUORUM + 1)
+#define START_HIDES    (30 * USEC_PER_SEC) /* for absent nodes: machines do not start all at once */
 #define START_SECONDS  7                   /* until it serves, if no other node does */
 #define START_DISPUTES (60 * USEC_PER_SEC) /* for most nodes of its own cluster, beside another */
 
@@ -101,12 +101,12 @@ struct start_tally {
 /* A ring of another cluster than this node's, or its first ring. */
 struct start_rival {
     bool is_met;
-    bool disputes_files;   /* this node's files are of a cluster that has had no majority since */
-    bool runs;             /* most of its nodes do */
-    bool is_below_saved;   /* the saved ring outranks it */
-    bool is_premature;     /* its nodes are isolated, or have probably lost their files */
-    bool is_remnant;       /* it outranks this node's ring, which has more running nodes */
-    bool self_was_alone;   /* or isolated, or in a premature cluster */
+    bool disputes_files; /* this node's files are of a cluster that has had no majority since */
+    bool runs;           /* most of its nodes do */
+    bool is_below_saved; /* the saved ring outranks it */
+    bool is_premature;   /* its nodes are isolated, or have probably lost their files */
+    bool is_remnant;     /* it outranks this node's ring, which has more running nodes */
+    bool self_was_alone; /* or isolated, or in a premature cluster */
 };
 
 enum start_stage {
@@ -117,27 +117,27 @@ enum start_stage {
 
 struct start_question {
     /* Its files. */
-    bool has_place;      /* a data directory with a ring that it was part of */
-    bool has_memory;     /* a memory file or flash file, which it has yet to keep or discard */
-    bool was_behind;     /* other nodes served on after its last run */
-    bool exceeds_one;    /* some keys have a higher level */
+    bool has_place;   /* a data directory with a ring that it was part of */
+    bool has_memory;  /* a memory file or flash file, which it has yet to keep or discard */
+    bool was_behind;  /* other nodes served on after its last run */
+    bool exceeds_one; /* some keys have a higher level */
     unsigned replicas;
 
     /* This run. */
     enum start_stage stage;
-    usec_t second;    /* a second, or longer by the gossip profile */
-    usec_t waited;    /* since its files were loaded */
+    usec_t second; /* a second, or longer by the gossip profile */
+    usec_t waited; /* since its files were loaded */
     usec_t in_stage;
     usec_t unchanged; /* since the last change of the ring */
     bool seeks;       /* the time for its seeds is not over */
     bool has_met;     /* another node's state has arrived, or it needs none */
     bool is_locked_out;
     bool serves;
-    bool is_marked;           /* the doubtful records are hidden */
-    bool is_comparing;        /* it has yet to compare the keys above level one */
-    bool was_hidden;          /* by the last answer, above level one */
-    bool shows_one;           /* an earlier answer has ended the doubt at level one */
-    bool is_judged;           /* the records above level one have had their verdicts */
+    bool is_marked;    /* the doubtful records are hidden */
+    bool is_comparing; /* it has yet to compare the keys above level one */
+    bool was_hidden;   /* by the last answer, above level one */
+    bool shows_one;    /* an earlier answer has ended the doubt at level one */
+    bool is_judged;    /* the records above level one have had their verdicts */
 
     /* The ring in use. */
     bool has_ring;
@@ -148,13 +148,13 @@ struct start_question {
 
     /* The other nodes. */
     bool others_serve;
-    bool others_went_on;   /* a running node makes the saved ring obsolete */
-    bool others_hide;      /* a serving node does */
-    bool all_are_back;     /* the former primaries have restarted, */
-    bool with_same_ring;   /* ... and have saved the same ring */
-    bool all_are_running;  /* the same, with or without their files */
-    bool member_has_ring;  /* and may soon serve by it */
-    bool member_precedes;  /* it is to serve first if none does */
+    bool others_went_on;  /* a running node makes the saved ring obsolete */
+    bool others_hide;     /* a serving node does */
+    bool all_are_back;    /* the former primaries have restarted, */
+    bool with_same_ring;  /* ... and have saved the same ring */
+    bool all_are_running; /* the same, with or without their files */
+    bool member_has_ring; /* and may soon serve by it */
+    bool member_precedes; /* it is to serve first if none does */
     struct start_tally tally;
     struct start_rival rival;
 };

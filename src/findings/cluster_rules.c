@@ -18,6 +18,7 @@ struct survey {
     bool has_rollout; /* a member does not serve */
     bool lacks_zone;  /* of a member */
     unsigned away;    /* members that are down, and still have keys */
+    char absent[128]; /* their names */
     char voters[128]; /* those that are not alive */
     unsigned zones, zones_away;
     struct {
@@ -215,7 +216,10 @@ survey_add(struct survey *s, const struct listed_member *m)
 {
     struct slice release = member_list_value(m, "magpie_version");
 
-    s->away += member_is_away(m);
+    if (member_is_away(m)) {
+        finding_list_append(s->absent, sizeof s->absent, slice_of(", ", s->away++ > 0 ? 2 : 0));
+        finding_list_append(s->absent, sizeof s->absent, m->name);
+    }
     if (!slice_is(m->state, "alive") && member_says(m, "voter", "yes")) {
         finding_list_append(s->voters, sizeof s->voters, slice_of(", ", s->voters[0] ? 2 : 0));
         finding_list_append(s->voters, sizeof s->voters, m->name);
@@ -342,7 +346,13 @@ node_check(struct finding_list *l, const struct survey *s)
     double skew = stat_rows_number(s->head, "clock_skew");
     char time[DURATION_MAX];
 
-    if (quorum != FINDINGS) {
+    if (quorum == FINDING_quorum_resyncs || quorum == FINDING_quorum_orphaned) {
+        /* Stopped nodes count too, but only if the others are no majority of some keys. */
+        bool awaits = 2 * s->away >= stat_rows_number(s->head, "replicas");
+
+        finding_list_add(l, awaits ? FINDING_quorum_orphaned : FINDING_quorum_resyncs, 0, "%s",
+                         s->absent);
+    } else if (quorum != FINDINGS) {
         finding_list_add(l, quorum, 0, "%s", s->voters[0] ? s->voters : "see magpiectl ring");
     }
     skew = skew < 0 ? -skew : skew;

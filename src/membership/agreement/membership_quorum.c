@@ -1,4 +1,3 @@
-#include <stdio.h>
 #include "membership/agreement/membership_quorum.h"
 #include "base/hash.h"
 #include "cluster/consensus.h"
@@ -427,8 +426,6 @@ membership_quorum_report(struct membership *c, struct consensus_report *report, 
     report->applied =
         c->work.seen >= v->ring_number && !c->life->has_left ? c->ring->view_digest : 0;
     report->is_settled = self_is_settled(c);
-    if (getenv("DBG")) { const struct consensus_status *s = consensus_status(c->consensus); const struct membership_anti_entropy *a = c->anti_entropy;
-    printf("DBG %.3f port-id %lx settled %d agreed %d verif %d maj %d lost %d nv %d draft %d miss %d part %d away %d unv %d skip %d copied %d haste %d ready %d withh %d hides %d\n", (double)(now%1000000000)/1e6, c->self.id, report->is_settled, s->is_agreed, s->is_verified, s->has_majority, s->has_lost_votes, s->ring.voter_count, (int)c->ring->draft, a->misses_some, a->part, a->was_away, a->unverified, a->has_skipped, a->copied, a->haste, c->self.ready != 0, report->withholds, cluster_member_hides(&c->self)); }
     report->is_waiting = v->quorum.is_waiting;
 }
 

@@ -90,8 +90,9 @@ membership_log_is_damaged(struct membership *c, usec_t now)
     membership_announce(c, now);
 }
 
-/* A node without files or without a place has none of the quorum keys. Until it has seen most owners
- * of each serve, it must not make up a majority with a node that may lack the latest writes. */
+/* A node without files or without a place has none of the quorum keys. Until it has seen most
+ * owners of each serve, it must not make up a majority with a node that may lack the latest writes.
+ */
 static void
 empty_follow(struct membership *c)
 {

@@ -8,7 +8,7 @@
 #include "membership/shared/membership_state.h"
 
 struct membership_enter {
-    usec_t ask_at;  /* earliest time to request a running node's ring */
+    usec_t ask_at; /* earliest time to request a running node's ring */
     enum { ENTER_UNKNOWN, ENTER_EMPTY, ENTER_FILLED } quorum; /* see empty_follow() */
     unsigned noted; /* kinds of events that it has reported, as bits */
 };

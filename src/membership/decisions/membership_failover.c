@@ -145,7 +145,8 @@ depose_step(struct membership *c, usec_t now)
             membership_request_removal(c, op->node, op->stamp + MEMBERSHIP_VERDICT_STEP, now);
         } else if (op->state == RING_REPLACED || after == 0) {
             continue;
-        } else if (membership_is_due(c, replacement_time(c, op->node, since, leaves_orphans), now)) {
+        } else if (membership_is_due(c, replacement_time(c, op->node, since, leaves_orphans),
+                                     now)) {
             membership_request_verdict(c, op, RING_REPLACED, now);
         } else if (has_newcomer && op->weight > 0) {
             membership_request_verdict(c, op, RING_REPLACED, now);

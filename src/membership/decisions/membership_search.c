@@ -3,6 +3,7 @@
 #include "membership/gossip/membership_members.h"
 #include "membership/knowledge/membership_identity.h"
 #include "membership/knowledge/membership_life.h"
+#include "membership/knowledge/membership_ring.h"
 #include "membership/knowledge/membership_saved.h"
 #include "node/core/node.h"
 #include "proto/gossip_codec.h"
@@ -64,7 +65,8 @@ membership_search_restore(struct membership *c, struct slice saved_ring)
 {
     struct isolation *s = &c->search->isolation;
     uint64_t join = c->search->first_join;
-    bool lists_members = false; /* its release does, so an empty list means that it had none */
+    bool lists_members =
+        c->saved->run.has_disk; /* its release does, so an empty list means that it had none */
     bool is_unmoved = false;
     struct gossip_codec_reader r;
     struct gossip_message m;
@@ -74,8 +76,7 @@ membership_search_restore(struct membership *c, struct slice saved_ring)
         return;
     }
     while (gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK) {
-        lists_members |=
-            m.kind == GOSSIP_ALIVE || (m.kind == GOSSIP_DIGEST && m.digest == MEMBERSHIP_SEEDS);
+        lists_members |= m.kind == GOSSIP_ALIVE;
         if (m.kind == GOSSIP_ALIVE) {
             is_unmoved =
                 r.header.from == c->self.id && (m.info->nonce == join || m.info->ready == join);
@@ -101,6 +102,27 @@ misses_former(const struct membership *c)
            (!c->search->has_met && c->search->isolation.former_count > 1);
 }
 
+/* Drops the former members that its cluster has given up, as by forget. */
+static void
+former_prune(struct membership *c)
+{
+    struct isolation *s = &c->search->isolation;
+    unsigned kept = 0;
+
+    if (c->self.phase == PHASE_JOINING || c->ring->agreed.generation == 0 ||
+        c->ring->agreed.cluster != c->saved->rings.vote.ring.cluster) {
+        return;
+    }
+    for (unsigned i = 0; i < s->former_count; i++) {
+        const struct view_node *n = view_find_node(c->view, s->former[i].id);
+
+        if (n != NULL && (n->state < MEMBER_DEAD || n->in_next)) {
+            s->former[kept++] = s->former[i];
+        }
+    }
+    s->former_count = kept;
+}
+
 /* Replaces the former members by those of the view, once it has found them. */
 static void
 former_update(struct membership *c)
@@ -112,6 +134,7 @@ former_update(struct membership *c)
     bool is_for_good = v->drains && cluster_member_restart_time(&c->self) == 0;
 
     if (misses_former(c)) {
+        former_prune(c);
         return;
     }
     s->former_count = 0;

@@ -31,7 +31,6 @@ view_cares(const struct membership *c, const struct member_info *m)
            old->workers != m->workers || old->phase != m->phase ||
            old->version_max != m->version_max || old->features != m->features ||
            old->keys != m->keys || old->voter_run != m->voter_run || old->search != m->search ||
-           cluster_member_has_founded(old) != cluster_member_has_founded(m) ||
            cluster_config_diff(&old->asks, &m->asks) != 0 || old->unsaved != m->unsaved ||
            old->rights != m->rights || old->operators != m->operators || old->guards != m->guards ||
            old->first_run != m->first_run || (c->view->is_reshaping && old->ready != m->ready) ||
@@ -135,7 +134,8 @@ membership_announce_ring(struct membership *c, usec_t now)
 void
 membership_announce_caught_up(struct membership *c, usec_t now)
 {
-    c->self.ring_ops = ring_entries_count(c->ops) | (c->self.ring_ops & CLUSTER_START_BITS) | CLUSTER_CAUGHT_UP;
+    c->self.ring_ops =
+        ring_entries_count(c->ops) | (c->self.ring_ops & CLUSTER_START_BITS) | CLUSTER_CAUGHT_UP;
     c->self.ring_digest = c->digest;
     membership_announce(c, now);
 }

@@ -9,8 +9,7 @@
  * have lost their files, and the other members of that ring are only starting. */
 static bool
 is_premature(const struct membership *c, const struct vote_ring *r,
-                              const struct ring_entries *entries, const struct ring_entries *saved,
-                              usec_t now)
+             const struct ring_entries *entries, const struct ring_entries *saved, usec_t now)
 {
     bool has_others = false, is_related = false;
     struct swim_member m;

@@ -123,7 +123,8 @@ membership_start_find_ring(const struct membership *c, usec_t now)
         return membership_former_find_running(c);
     }
     for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
-        if (m.state < MEMBER_DEAD && m.info->phase != PHASE_JOINING && member_has_ring(c, &m, now)) {
+        if (m.state < MEMBER_DEAD && m.info->phase != PHASE_JOINING &&
+            member_has_ring(c, &m, now)) {
             return m.info;
         }
     }
@@ -220,9 +221,9 @@ membership_start_ask(struct membership *c, struct start_progress progress, usec_
 
     usec_t until = a.hides_for != INT64_MAX ? now + a.hides_for : INT64_MAX;
 
-    c->out.view_stale |= view_restored_has_doubts(&c->view->restored) &&
-                         (awaited != c->view->restored.awaited ||
-                          until != c->view->restored.hidden_until);
+    c->out.view_stale |=
+        view_restored_has_doubts(&c->view->restored) &&
+        (awaited != c->view->restored.awaited || until != c->view->restored.hidden_until);
     c->start->awaited = awaited;
     c->start->hidden_until = until;
     if (a.valid_for != INT64_MAX) {

@@ -6,9 +6,9 @@
 #include "node/core/node.h"
 #include "settings/write_level.h"
 
-#include <math.h>
 #include "store/store_admin.h"
 #include "store/store_pools.h"
+#include <math.h>
 
 #include <string.h>
 
@@ -87,8 +87,8 @@ census_take(const struct membership *c)
     struct census sum = { 0 };
 
     for (const struct view_node *n = c->view->node; n < c->view->node + c->view->count; n++) {
-        bool stops = n->info.id == c->self.id ? c->deadline->at != 0
-                                              : n->info.phase == PHASE_DRAINING;
+        bool stops =
+            n->info.id == c->self.id ? c->deadline->at != 0 : n->info.phase == PHASE_DRAINING;
 
         if (n->in_ring && n->in_next && n->info.weight > 0) {
             sum.placed++;

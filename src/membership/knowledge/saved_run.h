@@ -18,13 +18,13 @@ struct saved_run_node {
 
 /* Zeroed: the file says nothing. Times are times of day; 0: none. */
 struct saved_run {
-    bool owes_repair;     /* the run ended while other nodes were behind */
-    bool has_handed_over; /* membership_leave_has_handed_over() */
-    bool has_disk;        /* the next two are set */
-    uint64_t first_run;   /* member_info.first_run */
-    uint32_t seeds;       /* cluster_member_seeds() */
-    usec_t whole_at;      /* the cluster is degraded since then, */
-    usec_t covered_at;    /* ... and not counting replaced members, since then */
+    bool owes_repair;                   /* the run ended while other nodes were behind */
+    bool has_handed_over;               /* membership_leave_has_handed_over() */
+    bool has_disk;                      /* the next two are set */
+    uint64_t first_run;                 /* member_info.first_run */
+    uint32_t seeds;                     /* cluster_member_seeds() */
+    usec_t whole_at;                    /* the cluster is degraded since then, */
+    usec_t covered_at;                  /* ... and not counting replaced members, since then */
     usec_t complete_until;              /* membership_complete_saved() */
     bool is_foreign;                    /* membership_complete.h */
     uint64_t former[VIEW_QUORUM_WORDS]; /* membership_former_keys.h */

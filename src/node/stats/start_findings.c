@@ -36,8 +36,14 @@ void
 start_findings_add(struct finding_list *l, const struct worker *w)
 {
     static const char *const words[] = {
-        "",             "level one",      "level all",      "one and all",
-        "level quorum", "one and quorum", "all and quorum", "every level",
+        "",
+        "level one",
+        "level all",
+        "one and all",
+        "level quorum",
+        "one and quorum",
+        "all and quorum",
+        "every level",
     };
     const struct view *v = w->view;
     char name[CLUSTER_NAME_MAX], limit[LIMIT_MAX];
@@ -59,7 +65,8 @@ start_findings_add(struct finding_list *l, const struct worker *w)
                          limit_print(r->serves_by, w->now, limit));
     } else if (levels != 0 && store_unverified(w->node->store) > 0) {
         finding_list_add(l, FINDING_hidden, levels, "%s\t%s\t%s", words[levels], name,
-                         r->hidden_until == INT64_MAX ? ", replaced or forgotten"
-                                                      : limit_print(r->hidden_until, w->now, limit));
+                         r->hidden_until == INT64_MAX
+                             ? ", replaced or forgotten"
+                             : limit_print(r->hidden_until, w->now, limit));
     }
 }

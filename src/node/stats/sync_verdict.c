@@ -69,6 +69,16 @@ lease_has_ended(const struct node *n, const struct view *v, usec_t now)
     return v->quorum.is_used && v->quorum.has_leases && now >= atomic_load(&n->lease_until);
 }
 
+/* True if only a dead node's return can verify the remaining records. That may never happen. */
+static bool
+only_dead_can_verify(const struct view *v, const struct membership_progress *work)
+{
+    const struct view_node *awaited = view_find_node(v, v->restored.awaited);
+
+    return work->all_hidden != 0 && v->restored.hidden_until == INT64_MAX && awaited != NULL &&
+           awaited->state >= MEMBER_DEAD;
+}
+
 static void
 records_judge(const struct node *n, const struct view *v, struct sync_verdict *s)
 {
@@ -81,8 +91,8 @@ records_judge(const struct node *n, const struct view *v, struct sync_verdict *s
     s->copies = v->copies != 0 && !all;
     s->is_ready = view_is_serving(v) && !v->waits && work.gap == 0 && !v->past_lost && !s->copies &&
                   (all || v->node[v->self].info.ready == v->next_ring_id || !view_gains(v));
-    if (!s->is_ready || s->is_skewed || work.unverified != 0 || view_has_past(v) ||
-        (v->copies_all && !all) ||
+    if (!s->is_ready || s->is_skewed || view_has_past(v) || (v->copies_all && !all) ||
+        (work.unverified != 0 && !only_dead_can_verify(v, &work)) ||
         (cluster_config_is_known(&v->config.values) && work.asked != v->asked) ||
         (work.device > CLUSTER_DEVICE_SLOW && v->replicas > 1 && v->count > 1)) {
         fault_add(s, SYNC_FAULT_BUSY, 0);

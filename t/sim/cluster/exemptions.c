@@ -26,7 +26,7 @@ void
 exemptions_print(void)
 {
     static const char *const text[] = {
-#define EXEMPTION(id, limit, text)   [EXEMPT_##id] = text " (" limit ")",
+#define EXEMPTION(id, limit, text) [EXEMPT_##id] = text " (" limit ")",
 #include "exemptions.def"
     };
 

@@ -7,7 +7,7 @@
 #include <stdbool.h>
 
 enum exemption {
-#define EXEMPTION(id, limit, text)   EXEMPT_##id,
+#define EXEMPTION(id, limit, text) EXEMPT_##id,
 #include "exemptions.def"
 #undef EXEMPTION
     EXEMPTIONS

@@ -84,7 +84,7 @@ __typeof__(membership_enter_on_ring) __real_membership_enter_on_ring,
 
 void
 __wrap_membership_enter_on_ring(struct membership *c, const struct vote_ring *r,
-                                  const struct ring_entries *entries, usec_t now)
+                                const struct ring_entries *entries, usec_t now)
 {
     if (mutant_current != MUTANT_FOUNDING) {
         __real_membership_enter_on_ring(c, r, entries, now);

@@ -207,15 +207,15 @@ scenario_keeps_majority(const struct episode *e, unsigned absent)
     return 2 * scenario_count(absent & e->members) < e->replicas;
 }
 
-/* True if one of these members may have been left in a ring of two or one. Nodes that stop so slowly
- * are replaced one by one, as in a scale-down. */
+/* True if one of these members may have been left in a ring of two or one. Nodes that stop so
+ * slowly are replaced one by one, as in a scale-down. */
 static inline bool
 scenario_outlasts(const struct episode *e, unsigned absent)
 {
     bool is_slow = e->failure != FAILURE_REBOOTS && e->pace > 4 * USEC_PER_SEC;
 
-    return is_slow &&
-           (absent & (1U << e->order[e->order_count - 1] | 1U << e->order[e->order_count - 2])) != 0;
+    return is_slow && (absent & (1U << e->order[e->order_count - 1] |
+                                 1U << e->order[e->order_count - 2])) != 0;
 }
 
 /* Returns how long a resync of all keys may take beyond the usual. Values travel uncompressed. */

@@ -207,8 +207,9 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         return store_presence_of(w->ctx, hash) == STORE_NO_RECORD ? PEER_OFFER_GONE
                                                                   : PEER_OFFER_KEEP;
     }
-    (void)handoff_revive(w, r->key, hash, r->tombstone ? 0 : r->version);
-    if ((o->frame->flags & PEER_YIELDS) && worker_has_value(w, r->key, hash)) {
+    bool is_hidden = !handoff_revive(w, r->key, hash, r->tombstone ? 0 : r->version);
+
+    if ((o->frame->flags & PEER_YIELDS) && (is_hidden || worker_has_value(w, r->key, hash))) {
         return verdict_on_held(o, r->key, hash);
     }
     if (r->version > store_version_limit(w->ctx)) {

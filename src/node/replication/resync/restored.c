@@ -70,7 +70,8 @@ last_run_worth(const struct view *v, struct slice key, uint64_t hash, enum write
         return START_TO_VERIFY;
     }
     if (level != WRITE_LEVEL_QUORUM) {
-        bool is_handed_over = level == WRITE_LEVEL_ALL && v->restored.has_handed_over && s.count > 0;
+        bool is_handed_over =
+            level == WRITE_LEVEL_ALL && v->restored.has_handed_over && s.count > 0;
 
         return of[level] == START_TO_VERIFY && is_handed_over ? START_IF_CONFIRMED : of[level];
     }

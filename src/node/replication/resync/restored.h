@@ -20,10 +20,9 @@ struct store_record;
 struct worker;
 
 /* Returns START_TO_VERIFY, START_HIDDEN or START_IF_CONFIRMED. Any thread. */
-enum start_worth restored_worth(struct node *n, const struct view *v,
-                                const struct store_record *r);
-/* Notes that a record was verified in this run, before a comparison marks it again. Beyond a 16th of
- * the memory limit, such records count as restored again. The maintenance thread. */
+enum start_worth restored_worth(struct node *n, const struct view *v, const struct store_record *r);
+/* Notes that a record was verified in this run, before a comparison marks it again. Beyond a 16th
+ * of the memory limit, such records count as restored again. The maintenance thread. */
 void restored_note_confirmed(struct node *n, const struct view *v, const struct store_record *r);
 /* Frees those notes once the view has no use for them. The maintenance thread. */
 void restored_tidy(struct node *n, const struct view *v);
