@@ -11,6 +11,9 @@
  * only a candidate. It takes effect if no member offers a better one within a second. The state of
  * another cluster is a candidate only if it comes from a seed.
  *
+ * While no node answers, it also calls the last members that have stopped: after a shutdown, any of
+ * them may start first.
+ *
  * The data links show when a member's address goes to another cluster. A seed at any other address
  * is asked when the seeds change, and twice a minute. The gateway only reports such a seed of
  * another cluster, as long as its own cluster answers.

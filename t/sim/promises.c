@@ -72,7 +72,7 @@ family_begin(const struct options *o, uint64_t seed)
     }
     workload_init(&workload, &testbed);
     workload.judge.reserved_at = scenario.gets_levels_late ? INT64_MAX : 0;
-    (void)workload_await_sync(&workload); /* no episode is under way */
+    workload_await_sync(&workload);
     workload_fill(&workload);
     if (scenario.gets_levels_late) {
         episode_change_settings(&workload, CHANGES_RULES, 0);
@@ -87,17 +87,16 @@ static void
 seed_run(const struct options *o, uint64_t seed, struct totals *sum)
 {
     struct workload *w = &workload;
-    bool is_healed = true;
 
     seed_choose(o, seed);
     rng_init(&w->rng, seed);
-    for (unsigned i = 0; i < scenario.count && is_healed; i++) {
-        is_healed = episode_run(w, &scenario, &scenario.episode[i]);
+    for (unsigned i = 0; i < scenario.count; i++) {
+        episode_run(w, &scenario, &scenario.episode[i]);
     }
     w->pace = WORKLOAD_HURRIES;
     testbed_run(&testbed, 300 * USEC_PER_MSEC);
     workload_rest(w);
-    if (o->asserts_copies && is_healed) {
+    if (o->asserts_copies) {
         copies_assert(&testbed);
     }
     w->ledger.written++;
@@ -217,7 +216,7 @@ broken_rows_run(struct totals *sum)
         if (sum->broken[i] == 0) {
             seeds_run(o, sum);
         }
-        if (sum->broken[i] == 0 && o.only != FAILURES) {
+        if (sum->broken[i] == 0) {
             o.only = FAILURES;
             seeds_run(o, sum);
         }

@@ -1,7 +1,7 @@
 /*
  * ring_file.h - saves the ring entries in the data directory, for a restart of the whole cluster.
  *
- * See membership_restore.h.  Any thread, unless noted.  Tested in t/cluster/restart.py.
+ * See cluster/start_plan.h.  Any thread, unless noted.  Tested in t/cluster/restart.py.
  */
 #pragma once
 #include "base/slice.h"

@@ -6,7 +6,7 @@
  * without them means that there are no votes.
  *
  * The votes are resumed only when the node learns of a ring of their cluster. Until then it has to
- * appear without one, as membership_restore.h expects.
+ * appear without one, as cluster/start_plan.h expects.
  */
 #pragma once
 #include "membership/knowledge/membership_rings.h"

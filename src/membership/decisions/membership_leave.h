@@ -2,7 +2,7 @@
  * membership_leave.h - shuts a node down: leaving the ring, temporary stop, or cluster shutdown.
  *
  * After a failover, a node's saved records are outdated. If all nodes stop together, no failover
- * must happen, so that each can resume with its records (membership_restore.h). A node with a data
+ * must happen, so that each can resume with its records (cluster/start_plan.h). A node with a data
  * directory therefore first announces its stop and keeps serving briefly. If all others announce
  * theirs too, each ends with the ring unchanged. A stopping node does not take over from a node
  * that disappears after such an announcement.

@@ -5,8 +5,6 @@
 
 enum { ONE = 1 << LEVEL_ONE, ALL = 1 << LEVEL_ALL, QUORUM = 1 << LEVEL_QUORUM };
 
-#define FAILURE_ANY FAILURES
-
 const struct breach_row breach_rows[] = {
 #define BROKEN(kind, symptom, levels, seed, promise)                                               \
     { FAILURE_##kind, SYMPTOM_##symptom, levels, seed, promise },
@@ -22,11 +20,7 @@ static bool
 row_matches(const struct breach_row *row, const struct episode *e, enum symptom symptom,
             enum level level)
 {
-    if (symptom == SYMPTOM_LOSES && level == LEVEL_QUORUM && e->loses_below == LEVEL_QUORUM &&
-        (e->forgets || e->wiped != 0)) {
-        symptom = SYMPTOM_FREES_LOCK;
-    }
-    return (row->kind == e->kind || row->kind == FAILURE_ANY) && row->symptom == symptom &&
+    return row->kind == e->kind && row->symptom == symptom &&
            (row->levels == 0 || (row->levels >> level & 1) != 0);
 }
 
@@ -52,5 +46,5 @@ void
 breach_row_print(const struct breach_row *row, uint64_t seeds)
 {
     printf("promises: known to be broken, seen in %3" PRIu64 " seeds: \"%s\", in %s\n", seeds,
-           row->promise, row->kind != FAILURE_ANY ? scenario_word(row->kind) : "any episode");
+           row->promise, scenario_word(row->kind));
 }

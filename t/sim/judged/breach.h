@@ -10,18 +10,13 @@
 #define BREACH_ROWS_MAX 64U
 
 enum symptom {
-    SYMPTOM_FAILS,      /* a command gets an error, a late reply or none */
-    SYMPTOM_MISSES,     /* a key misses during the episode */
-    SYMPTOM_LOSES,      /* the same, and it stays lost */
-    SYMPTOM_FREES_LOCK, /* ... at quorum, as a node that stopped later is forgotten or empty */
-    SYMPTOM_SPLITS,     /* replies are as in a split: keys miss, and the sides differ */
-    SYMPTOM_JOINS_LATE,
-    SYMPTOM_NEVER_IN_SYNC,
-    SYMPTOM_AWAITS_COPY, /* a key is not served until a replica has resynced all keys */
+    SYMPTOM_FAILS,  /* a command gets an error, a late reply or none */
+    SYMPTOM_MISSES, /* a key misses during the episode */
+    SYMPTOM_SPLITS, /* replies are as in a split: keys miss, and the sides differ */
 };
 
 struct breach_row {
-    enum failure kind; /* FAILURES: any */
+    enum failure kind;
     enum symptom symptom;
     unsigned levels; /* a bit for each; 0: the symptom has no level */
     uint64_t seed;   /* it shows the row, with or without --only */

@@ -13,15 +13,12 @@ now_of(const struct workload *w)
     return w->testbed->world.now;
 }
 
-static bool
+static void
 sync_await(struct workload *w)
 {
     w->pace = WORKLOAD_IDLES;
-    if (!workload_await_sync(w)) {
-        return false;
-    }
+    workload_await_sync(w);
     testbed_assert_settings(w->testbed);
-    return true;
 }
 
 /* The judge knows of no failure yet, so it lets no error and no older value pass. */
@@ -31,7 +28,7 @@ episode_change_settings(struct workload *w, unsigned changes, usec_t lead)
     testbed_change(w->testbed, changes, rng_next(&w->rng));
     workload_play(w, lead != 0 ? lead : SECONDS(1));
     if (lead == 0) {
-        (void)sync_await(w);
+        sync_await(w);
     }
 }
 
@@ -131,7 +128,7 @@ failure_play(struct workload *w, struct episode *e)
     testbed_mend(w->testbed, e);
 }
 
-bool
+void
 episode_run(struct workload *w, struct scenario *s, struct episode *e)
 {
     struct testbed *t = w->testbed;
@@ -148,18 +145,14 @@ episode_run(struct workload *w, struct scenario *s, struct episode *e)
     if (e + 1 < s->episode + s->count && e[1].kind == FAILURE_DEMOTED) {
         w->pace = WORKLOAD_IDLES;
         testbed_run(t, e->span);
-        return true;
+        return;
     }
     if (scenario_is_outage(e->failure) && e->is_audited) {
-        if (!workload_await_sync(w)) {
-            return false;
-        }
+        workload_await_sync(w);
     } else {
         workload_play(w, SECONDS(1));
     }
-    if (!sync_await(w)) {
-        return false;
-    }
+    sync_await(w);
     if (scenario_is_turnover(e->failure) || e->loses_below != LEVEL_ONE) {
         workload_take_stock(w);
     }
@@ -167,5 +160,4 @@ episode_run(struct workload *w, struct scenario *s, struct episode *e)
     if (e->kind == FAILURE_DEMOTED) {
         e[-1].healed = e->healed;
     }
-    return true;
 }

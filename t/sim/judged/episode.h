@@ -5,8 +5,7 @@
 #include "workload.h"
 
 /* Lets time pass until the episode is healed, and notes its times in *e. FAILURE_STALLS returns
- * earlier if FAILURE_DEMOTED follows; that one heals both. Returns false if the cluster never
- * heals, and that is listed (breach.h). */
-bool episode_run(struct workload *w, struct scenario *s, struct episode *e);
+ * earlier if FAILURE_DEMOTED follows; that one heals both. */
+void episode_run(struct workload *w, struct scenario *s, struct episode *e);
 /* Changes settings of the cluster. Returns after `lead`, or with 0 when all nodes are in sync. */
 void episode_change_settings(struct workload *w, unsigned changes, usec_t lead);

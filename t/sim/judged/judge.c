@@ -438,24 +438,6 @@ write_to_find(const struct judge *j, const struct call *c)
 
 /* -- a call ------------------------------------------------------------------------------------ */
 
-/* True if the list excuses that the call has not found that write. */
-static bool
-miss_is_listed(struct judge *j, const struct call *write, const struct call *c)
-{
-    const struct episode *e = episode_of(j, is_any, c);
-    enum level level = judge_level(j, c->key);
-
-    if (e != NULL && e->kind == FAILURE_DEMOTED && e->replicas == 2 && level != LEVEL_QUORUM &&
-        j->scenario->resync_kb != 0) { /* the only other replica still resyncs */
-        return breach_is_listed(j->scenario, SYMPTOM_AWAITS_COPY, level, c->began, c->ended);
-    }
-    if (breach_is_listed(j->scenario, SYMPTOM_LOSES, level, c->began, c->ended)) {
-        j->lost_by[c->key] = (uint32_t)(c - j->ledger->call);
-    }
-    return write < &j->ledger->call[j->lost_by[c->key]] ||
-           breach_is_listed(j->scenario, SYMPTOM_MISSES, level, c->began, c->ended);
-}
-
 /* For a reply that shows a value or a miss. */
 static const char *
 reply_judge(struct judge *j, const struct call *c)
@@ -464,7 +446,8 @@ reply_judge(struct judge *j, const struct call *c)
                                       : c->outcome == OUTCOME_MISS && c->verb != VERB_DELETE;
     const struct call *write = misses ? write_to_find(j, c) : NULL;
 
-    if (write != NULL && !miss_is_listed(j, write, c)) {
+    if (write != NULL && !breach_is_listed(j->scenario, SYMPTOM_MISSES, judge_level(j, c->key),
+                                           c->began, c->ended)) {
         return "a key is lost";
     }
     return c->outcome == OUTCOME_OK && c->value != 0 ? value_judge(j, c) : NULL;

@@ -19,7 +19,6 @@ struct judge {
     const struct machines *machines;
     usec_t reserved_at;            /* from then on, all nodes have the reserves of pools */
     const usec_t *flashed_at;      /* of the simulated devices: sim_clock.h */
-    uint32_t lost_by[LEDGER_KEYS]; /* the last call that has shown a listed loss of the key */
     /* Replies that showed a value or a miss, and those for which only one of the two was right. */
     uint64_t reads, exact;
 };

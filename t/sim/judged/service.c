@@ -145,14 +145,9 @@ failure_is_listed(const struct judge *j, const struct call *c)
     if (e == NULL) {
         return false;
     }
-    if (level == LEVEL_QUORUM && c->began > e->ended &&
-        (takes_one_of_two(e) || e->failure == FAILURE_SWITCH_PAUSES)) {
-        return breach_is_listed(j->scenario, SYMPTOM_AWAITS_COPY, level, c->began, c->ended);
-    }
-    /* The stop of the first node is an ordinary one, and a hiccup has an end. */
-    bool is_within = scenario_is_outage(e->failure)
-                         ? c->ended >= e->second
-                         : scenario_is_turnover(e->failure) || c->began - RETURNED < e->ended;
+    /* A hiccup has an end. After a pause of the switch, quorum keys also wait for a resync. */
+    bool is_within = c->began - RETURNED < e->ended ||
+                     (level == LEVEL_QUORUM && e->failure == FAILURE_SWITCH_PAUSES);
 
     return is_within && breach_is_listed(j->scenario, SYMPTOM_FAILS, level, c->began, c->ended);
 }

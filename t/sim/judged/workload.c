@@ -429,35 +429,27 @@ workload_observe(struct workload *w, usec_t time)
     }
 }
 
-/* Returns false if a door has not said so by then, and that is listed. */
-static bool
-doors_await(struct workload *w, enum symptom symptom, unsigned doors, usec_t until)
+static void
+doors_await(struct workload *w, const usec_t *said_at, unsigned doors, usec_t until,
+            const char *complaint)
 {
-    const usec_t *said_at = symptom == SYMPTOM_JOINS_LATE ? w->ready_at : w->in_sync_at;
-    const struct scenario *s = w->testbed->scenario;
     usec_t began = now_of(w);
 
     for (unsigned door; (door = door_find_silent(w, said_at, doors, began)) < w->doors;) {
-        if (now_of(w) <= until) {
-            testbed_run(w->testbed, TICK);
-        } else if (breach_is_listed(s, symptom, LEVEL_ONE, now_of(w), now_of(w))) {
-            return false;
-        } else {
-            scenario_print(s);
-            sim_fail(&w->testbed->world, "%s: door %u",
-                     symptom == SYMPTOM_JOINS_LATE ? "a new node does not get ready"
-                                                   : "the cluster does not get in sync",
-                     door);
+        if (now_of(w) > until) {
+            scenario_print(w->testbed->scenario);
+            sim_fail(&w->testbed->world, "%s: door %u", complaint, door);
         }
+        testbed_run(w->testbed, TICK);
     }
-    return true;
 }
 
-bool
+void
 workload_await_sync(struct workload *w)
 {
-    return doors_await(w, SYMPTOM_NEVER_IN_SYNC, UINT32_MAX,
-                       now_of(w) + SYNC_MAX + 2 * scenario_copy_time(w->testbed->scenario));
+    doors_await(w, w->in_sync_at, UINT32_MAX,
+                now_of(w) + SYNC_MAX + 2 * scenario_copy_time(w->testbed->scenario),
+                "the cluster does not get in sync");
 }
 
 void
@@ -465,8 +457,9 @@ workload_await_ready(struct workload *w, unsigned machines, usec_t from)
 {
     from = from > now_of(w) ? from : now_of(w);
     w->pace = WORKLOAD_IDLES;
-    (void)doors_await(w, SYMPTOM_JOINS_LATE, machines,
-                      from + READY_MAX + 2 * scenario_copy_time(w->testbed->scenario));
+    doors_await(w, w->ready_at, machines,
+                from + READY_MAX + 2 * scenario_copy_time(w->testbed->scenario),
+                "a new node does not get ready");
 }
 
 void

@@ -53,11 +53,9 @@ void workload_take_stock(struct workload *w);
 void workload_play(struct workload *w, usec_t time);
 /* Lets the clients idle for a time, or until all say "in sync" and a while has passed. */
 void workload_observe(struct workload *w, usec_t time);
-/* Waits until all nodes and the gateway say "in sync". Returns false if they never do, and that is
- * listed (breach.h). */
-bool workload_await_sync(struct workload *w);
-/* Waits until new nodes are ready, or too late and that is listed. Their minute begins now, or at
- * `from` if that is later. */
+/* Waits until all nodes and the gateway say "in sync". Fails if that takes too long. */
+void workload_await_sync(struct workload *w);
+/* The same until new nodes are ready. Their minute begins now, or at `from` if that is later. */
 void workload_await_ready(struct workload *w, unsigned machines, usec_t from);
 
 /* These return at once. */
