@@ -102,6 +102,7 @@ struct view_quorum {
     bool             has_leases;  /* voters decide the ring; else the rest does not apply */
     bool             is_used;     /* a member has keys at level quorum */
     bool             is_agreed;   /* by all bits of agreed[] */
+    bool             owns_orphans; /* it is an owner of an orphaned group */
     bool             is_waiting;  /* it owns a group that has changed since it was agreed */
     bool             follows;     /* no lease holder uses an earlier ring than its last one */
     bool             lacks_lease; /* the voters do not answer */

@@ -189,12 +189,14 @@ view_quorum_follow(struct view *v, const struct view *before)
         memset(v->quorum.orphaned, 0xff, sizeof v->quorum.orphaned);
     }
     owners_find(&owners, v);
+    v->quorum.owns_orphans = false;
     for (unsigned w = 0; ring_points(v->ring) > 0 && w < VIEW_QUORUM_WORDS; w++) {
         uint64_t was = v->quorum.orphaned[w];
 
         v->quorum.orphaned[w] =
             owners.none[w] | ((was | (v->quorum.moved[w] & changes.failed[w])) & owners.few[w]);
         v->quorum.is_waiting |= (changes.any[w] & owners.own[w]) != 0;
+        v->quorum.owns_orphans |= (v->quorum.orphaned[w] & owners.own[w]) != 0;
         regained |= was & ~v->quorum.orphaned[w] & owners.own[w];
     }
     return regained != 0;
@@ -210,6 +212,7 @@ view_quorum_orphan_gains(struct view *v, const struct view *before)
     owners_find(&owners, v);
     for (unsigned w = 0; w < VIEW_QUORUM_WORDS; w++) {
         v->quorum.orphaned[w] |= gained[w] & owners.own[w] & owners.few[w];
+        v->quorum.owns_orphans |= (v->quorum.orphaned[w] & owners.own[w]) != 0;
     }
 }
 
@@ -337,14 +340,26 @@ view_quorum_awaits(const struct view *v, bool has_disks)
 }
 
 bool
+view_quorum_may_be_refused(const struct view *v)
+{
+    bool may_be = v->orphans;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        may_be |= n->serving && (n->state >= MEMBER_DEAD || !member_can(&n->info, CAN_HIDE) ||
+                                 (n->info.ring_ops & CLUSTER_REFUSES) != 0);
+    }
+    return may_be;
+}
+
+bool
 view_quorum_is_urgent(const struct view *v)
 {
     const struct view_quorum *q = &v->quorum;
-    bool is_urgent = v->orphans || view_quorum_has_any(q->orphaned) ||
-                     (q->is_used && q->has_leases && !q->is_agreed && view_is_serving(v));
+    bool is_urgent = v->orphans || (q->is_used && q->has_leases && !q->is_agreed && view_is_serving(v));
 
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        is_urgent |= n->serving && n->state < MEMBER_DEAD && cluster_member_hides(&n->info);
+        is_urgent |= n->serving && n->state < MEMBER_DEAD &&
+                     (n->info.ring_ops & (CLUSTER_HIDES | CLUSTER_REFUSES)) != 0;
     }
     return is_urgent;
 }

@@ -48,6 +48,8 @@ void view_quorum_add_new_primaries(uint64_t bits[VIEW_QUORUM_WORDS], const struc
 void view_quorum_drop_owned(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v);
 /* True if an orphaned group has a dead owner, or with has_disks a stopped one. */
 bool view_quorum_awaits(const struct view *v, bool has_disks);
+/* False if all serving nodes say that they own no orphaned group. A new node cannot tell. */
+bool view_quorum_may_be_refused(const struct view *v);
 /* True if keys above level one may be refused or hidden until this node has compared them. */
 bool view_quorum_is_urgent(const struct view *v);
 /* True if resync_rate does not apply: clients may be waiting for the keys of this round. */

@@ -79,7 +79,9 @@ enum cluster_gap {
 #define CLUSTER_HIDES (1u << 30)
 /* Likewise: it has lost its files or its place, and may have copied only from nodes that hide. */
 #define CLUSTER_EMPTY (1u << 28)
-#define CLUSTER_START_BITS (CLUSTER_HIDES | CLUSTER_EMPTY | CLUSTER_FOUNDED)
+/* Likewise: it serves, but refuses some quorum keys until more of their owners do. */
+#define CLUSTER_REFUSES (1u << 27)
+#define CLUSTER_START_BITS (CLUSTER_HIDES | CLUSTER_EMPTY | CLUSTER_REFUSES | CLUSTER_FOUNDED)
 
 /* The state of a node's flash device, in rising order of severity. */
 enum cluster_device {

@@ -249,6 +249,38 @@ def operations_under_load_keep_what_fits():
         under_load(cache, "5 full pods to 2", fill(cache, 5), lambda: cache.scale(2), fits=False)
 
 
+def full_cache_with_volumes_scales_down_and_up():
+    count = 2000
+
+    def talk(command):
+        """Sends the command for each session, and returns the lines of the replies."""
+        script = r"""awk 'BEGIN { while (i < %d) printf "%s\r\n", i++; print "quit\r" }'"""
+        return client(cache, script % (count, command) + " | nc magpie 11211").split()
+
+    def store(value):
+        tap.is_(talk(r"set session:%d 0 0 3\r\n" + value).count("STORED"), count,
+                "all sessions are stored")
+
+    pools = {"sessions": {"prefixes": ["session:"], "level": "all", "reserve": "10%"}}
+    with small_cache(persistence={"enabled": True}, pools=pools) as cache:
+        cache.count = 5
+        start(cache)
+        store("old")
+        keys = int(0.7 * stats(cache)[0]["limit_maxbytes"] * 5 / ITEM_BYTES)
+        client(cache, BENCH + KEYS % keys + " --requests 1")
+        cache.settle()
+        tap.ok(all(node["evictions"] > 0 for node in stats(cache)), "all pods are full",
+               stats(cache))
+        tap.is_(talk("get session:%d").count("old"), count, "five pods have all sessions")
+        cache.scale(3)
+        tap.is_(talk("get session:%d").count("old"), count, "three pods have all sessions",
+                cache.logs())
+        store("new")
+        cache.scale(5)  # with the volumes of before
+        tap.is_(talk("get session:%d").count("new"), count, "five pods have their last values",
+                cache.logs())
+
+
 def upgrade_changes_the_replicas():
     with small_cache() as cache:
         start(cache)
@@ -289,8 +321,8 @@ def main():
         images.load_magpie(os.path.dirname(os.environ["MAGPIED"]))
     tap.run([statefulset_survives_kill_after_rollout, deployment_survives_kill_after_rollout,
              renewed_certificate_is_served_without_restart, operations_under_load_keep_what_fits,
-             upgrade_changes_the_replicas, persistence_is_added_as_the_error_says,
-             one_pod_and_three_are_healthy])
+             full_cache_with_volumes_scales_down_and_up, upgrade_changes_the_replicas,
+             persistence_is_added_as_the_error_says, one_pod_and_three_are_healthy])
 
 
 if __name__ == "__main__":

@@ -90,6 +90,15 @@ membership_log_is_damaged(struct membership *c, usec_t now)
     membership_announce(c, now);
 }
 
+static void
+bit_announce(struct membership *c, uint32_t bit, bool on)
+{
+    if (on != ((c->self.ring_ops & bit) != 0)) {
+        c->self.ring_ops ^= bit;
+        c->out.tell_ready = c->out.view_stale = true;
+    }
+}
+
 /* A node without files or without a place has none of the quorum keys. Until it has seen most
  * owners of each serve, it must not make up a majority with a node that may lack the latest writes.
  */
@@ -107,10 +116,7 @@ empty_follow(struct membership *c)
                         ? ENTER_EMPTY
                         : ENTER_FILLED;
     }
-    if ((s->quorum == ENTER_EMPTY && v->has_hider) != ((c->self.ring_ops & CLUSTER_EMPTY) != 0)) {
-        c->self.ring_ops ^= CLUSTER_EMPTY;
-        c->out.tell_ready = c->out.view_stale = true;
-    }
+    bit_announce(c, CLUSTER_EMPTY, s->quorum == ENTER_EMPTY && v->has_hider);
 }
 
 /* A node that drops its records loses writes that earlier nodes count on. */
@@ -156,6 +162,10 @@ entered_step(struct membership *c, usec_t now)
     }
     loss_follow(c, &a);
     empty_follow(c);
+    /* A starting node cannot tell, because it takes all groups without a majority for orphaned. */
+    bit_announce(c, CLUSTER_REFUSES,
+                 c->view->quorum.is_used && c->view->quorum.owns_orphans &&
+                     view_is_serving(c->view));
     return a.action;
 }
 

@@ -225,12 +225,13 @@ given_up_step(struct membership *c, usec_t now)
 }
 
 /* True if joining nodes take over before a replaced one leaves: no node has copied its share of a
- * ring that lacks both. They cannot while they take quorum keys for orphaned. */
+ * ring that lacks both. They cannot while quorum keys may be orphaned. */
 static bool
 joins_go_first(const struct membership *c)
 {
     return membership_others_join(c) &&
-           !(c->view->quorum.is_used && view_quorum_lacks_majority(c->view));
+           !(c->view->quorum.is_used && view_quorum_may_be_refused(c->view) &&
+             view_quorum_lacks_majority(c->view));
 }
 
 /* Removes replaced nodes once re-replication is complete. Until then only the next ring assigns

@@ -119,7 +119,8 @@ takeover_step(struct membership *c, const struct ring_entry *own, usec_t now)
     if (!(has_copied || is_urgent) || membership_barrier_is_open(c) ||
         c->ring->applied_digest != c->digest || c->out.view_stale ||
         (own->state == RING_JOINING &&
-         (c->majority->state != MAJORITY_YES || c->quorum->holds_ring))) {
+         (c->majority->state != MAJORITY_YES ||
+          (c->quorum->holds_ring && view_quorum_may_be_refused(c->view))))) {
         return;
     }
     if (!c->anti_entropy->caught_up) {

@@ -26,7 +26,8 @@ static void
 hiding_end(struct membership *c)
 {
     c->out.tell_ready |= cluster_member_hides(&c->self) && c->self.phase != PHASE_JOINING;
-    c->out.view_stale = c->start->is_judged = true;
+    c->out.view_stale |= !c->start->is_judged;
+    c->start->is_judged = true;
     c->self.ring_ops &= ~CLUSTER_HIDES;
 }
 

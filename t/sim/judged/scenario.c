@@ -533,6 +533,9 @@ scenario_draw(struct scenario *s, uint64_t seed, enum failure only, bool changes
             e->changes |= pick(r, 4) == 0 ? 1u << pick(r, 3) : 0;
             e->lead = e->is_audited ? 0 : (usec_t)rng_below(r, LEAD_MAX);
         }
+        if (e->kind == FAILURE_VANISH) {
+            break; /* a change waits until a dead node is forgotten or superseded */
+        }
     }
     if (s->files == FILES_LOG && !scenario_is_outage(last->kind) &&
         spares_left(&d) > scenario_count(d.members) / 2 && pick(r, 2) == 0) {

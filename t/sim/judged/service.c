@@ -112,6 +112,10 @@ door_has_failed(const struct judge *j, const struct call *c)
         if (e->began > c->ended || e->healed < c->began) {
             continue;
         }
+        if (j->scenario->has_long_values && ends_a_process(e->failure) &&
+            c->began < e->began + FAILOVER && c->ended >= e->began) {
+            return true; /* a value on its connection may have been under way in pieces */
+        }
         if (availability_applies(e->failure)      ? availability_allows_error(j, e, c)
             : e->failure == FAILURE_DEVICE_PAUSES ? c->door == e->other
                                                   : scenario_hits(e, c->door)) {
