@@ -24,6 +24,7 @@ awaited_add(struct start_awaited *a, const struct start_member *m)
     a->returning += m->presence == START_STARTING || m->presence == START_SYNCING;
     a->offering += is_offering(m);
     a->hiding += m->presence == START_SERVING && m->hides;
+    a->behind += m->presence == START_SERVING && m->is_behind;
     a->comparing += m->presence == START_SERVING && m->compares;
 }
 
@@ -32,13 +33,15 @@ start_plan_add(struct start_question *q, const struct start_member *m)
 {
     struct start_tally *t = &q->tally;
     /* Before this node serves, the rings of the others tell whether they have served. */
-    bool is_unheard = m->presence == START_ABSENT ? !m->is_replaced : q->serves && is_offering(m);
+    bool is_unheard = m->presence == START_ABSENT ? q->has_crashed || !m->is_replaced
+                                                  : q->serves && is_offering(m);
 
     assert(m->is_live || m->presence <= START_ABSENT);
     t->lacks_live |= m->presence == START_ABSENT;
     t->has_run_on |= m->was_placed && m->has_run_on && m->is_live;
     t->placed += m->was_placed;
     t->unheard += m->was_placed && is_unheard;
+    t->lost += q->has_crashed && m->has_served[START_LAST] && m->presence == START_GONE;
     for (unsigned tier = 0; tier < START_TIERS; tier++) {
         if (m->has_served[tier] && !(m->has_run_on && m->is_live)) {
             awaited_add(&t->of[tier], m);
@@ -76,18 +79,24 @@ behind_judge(const struct start_question *q, const struct start_awaited *later,
     }
 }
 
-/* This node has served to its end. It may have crashed before the others did. */
-static bool
-peers_may_be_later(const struct start_question *q, struct start_answer *a)
+/* This node has served to its end, but the others may have gone on. Returns the worth at level all.
+ */
+static enum start_worth
+peers_judge(const struct start_question *q, struct start_answer *a)
 {
-    const struct start_awaited *peers = &q->tally.of[START_LAST];
+    const struct start_tally *t = &q->tally;
+    const struct start_awaited *peers = &t->of[START_LAST];
+    bool most_are_silent = 2 * (t->unheard + t->lost) > t->placed;
 
-    if (q->tally.has_run_on) {
-        return false; /* its notes on removals judge the records */
+    if (t->has_run_on) {
+        return START_TO_VERIFY; /* its notes on removals judge the records */
     }
-    return 2 * q->tally.unheard > q->tally.placed ||
-           (peers->offering > 0 && q->stage == START_ENTERED) ||
-           (peers->absent > 0 && is_within(a, q->waited, START_HIDES));
+    if ((most_are_silent && t->unheard > 0) || peers->behind > 0 ||
+        (peers->offering > 0 && q->stage == START_ENTERED) ||
+        (peers->absent > 0 && is_within(a, q->waited, START_HIDES))) {
+        return START_HIDDEN;
+    }
+    return most_are_silent ? START_IF_CONFIRMED : START_TO_VERIFY;
 }
 
 static bool
@@ -115,8 +124,8 @@ worth_decide(const struct start_question *q, struct start_answer *a)
         }
         if (tier == START_EARLIER || q->was_behind) {
             behind_judge(q, &q->tally.of[tier], a, worth);
-        } else if (peers_may_be_later(q, a)) {
-            worth[WRITE_LEVEL_ALL] = START_HIDDEN;
+        } else {
+            worth[WRITE_LEVEL_ALL] = peers_judge(q, a);
         }
     }
     /* A node that has begun to serve without a resync has repaired none. Its notes come with the

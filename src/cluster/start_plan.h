@@ -79,6 +79,7 @@ struct start_member {
     bool is_live;
     bool is_replaced; /* the ring in use gives its keys to others */
     bool hides;       /* it has yet to offer its restored records above level one */
+    bool is_behind;   /* the same, and other nodes have served after it */
     bool compares;    /* it serves, and may lack keys at level one */
 };
 
@@ -87,13 +88,14 @@ struct start_awaited {
     unsigned gone, absent;
     unsigned returning; /* they run, but do not serve yet */
     unsigned offering;  /* those of them that have yet to offer their records above level one */
-    unsigned hiding, comparing; /* of those that serve */
+    unsigned hiding, behind, comparing; /* of those that serve */
 };
 
 struct start_tally {
     struct start_awaited of[START_TIERS];
     unsigned placed;  /* other nodes of the saved ring */
     unsigned unheard; /* those that may have served on their own, and have not told */
+    unsigned lost;    /* ... and never will */
     bool has_run_on;  /* one of them has not restarted */
     bool lacks_live;  /* a member that may return is down */
 };
@@ -120,6 +122,7 @@ struct start_question {
     bool has_place;   /* a data directory with a ring that it was part of */
     bool has_memory;  /* a memory file or flash file, which it has yet to keep or discard */
     bool was_behind;  /* other nodes served on after its last run */
+    bool has_crashed; /* so it cannot know whether they did */
     bool exceeds_one; /* some keys have a higher level */
     unsigned replicas;
 
@@ -167,6 +170,6 @@ struct start_answer {
     usec_t valid_for; /* then the time alone changes it; INT64_MAX: never */
 };
 
-/* Adds a member to the question. Call after setting q->stage and q->serves. */
+/* Adds a member to the question. Call after setting q->serves and q->has_crashed. */
 void start_plan_add(struct start_question *q, const struct start_member *m);
 struct start_answer start_plan_decide(const struct start_question *q);

@@ -663,6 +663,31 @@ position_of_either(const struct view *v, const struct view *before, size_t i, ui
     return false;
 }
 
+/* True if this node has become the primary of keys without a serving owner, and their last primary
+ * stays a replica. That node would keep its records to itself. */
+static bool
+takes_orphans(const struct view *v, const struct view *before)
+{
+    uint32_t at;
+
+    if (!v->orphans || !before->orphans || v->next_ring_id == before->next_ring_id) {
+        return false;
+    }
+    for (size_t i = 0; position_of_either(v, before, i, &at); i++) {
+        if (view_has_serving_owner(v, at) || view_primary_at(v, at) != v->self) {
+            continue;
+        }
+        uint16_t was = view_primary_at(before, at);
+        uint16_t is = was != VIEW_NO_NODE ? view_find(v, before->node[was].info.id) : was;
+
+        if (is != VIEW_NO_NODE && is != v->self && v->node[is].serving &&
+            ring_names_at(v->next, is, at)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum view_under_replicated
 view_under_replicated(const struct view *v, const struct view *before, bool copied)
 {
@@ -670,6 +695,9 @@ view_under_replicated(const struct view *v, const struct view *before, bool copi
     bool acted = view_is_serving(before);
     uint32_t at;
 
+    if (takes_orphans(v, before)) {
+        return VIEW_UNCOPIED_PRIMARY;
+    }
     if (v->ring_id == before->ring_id ? copied || (acted && !before->copies_all)
                                               : copied && v->ring_id == before->next_ring_id) {
         return VIEW_UNCOPIED_NONE;

@@ -77,11 +77,14 @@ enum cluster_gap {
 #define CLUSTER_CAUGHT_UP (1u << 31)
 /* Likewise: it has yet to offer or drop the records above level one that its files have kept. */
 #define CLUSTER_HIDES (1u << 30)
+/* Likewise, with CLUSTER_HIDES: other nodes have served after the run that wrote those files. */
+#define CLUSTER_BEHIND (1u << 26)
 /* Likewise: it has lost its files or its place, and may have copied only from nodes that hide. */
 #define CLUSTER_EMPTY (1u << 28)
 /* Likewise: it serves, but refuses some quorum keys until more of their owners do. */
 #define CLUSTER_REFUSES (1u << 27)
-#define CLUSTER_START_BITS (CLUSTER_HIDES | CLUSTER_EMPTY | CLUSTER_REFUSES | CLUSTER_FOUNDED)
+#define CLUSTER_START_BITS \
+    (CLUSTER_HIDES | CLUSTER_BEHIND | CLUSTER_EMPTY | CLUSTER_REFUSES | CLUSTER_FOUNDED)
 
 /* The state of a node's flash device, in rising order of severity. */
 enum cluster_device {
@@ -123,7 +126,7 @@ struct member_info {
     uint8_t             phase;       /* enum member_phase */
     uint8_t             version_min, version_max; /* see types/member_level.h */
     uint64_t            features;    /* bits, see above */
-    uint32_t            ring_ops;    /* number of its ring entries, and CLUSTER_CAUGHT_UP */
+    uint32_t            ring_ops;    /* number of its ring entries, and the bits above */
     uint64_t            ring_digest;
     uint64_t            ready;       /* digest of the next ring for which it has resynced; 0:
                                         none */

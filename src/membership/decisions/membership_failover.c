@@ -264,15 +264,28 @@ entry_is_needless(const struct membership *c, const struct ring_entry *op)
            !cluster_member_is_witness(m.info);
 }
 
-/* Gives up the nodes that a minority has missed for remove_dead_after, as an operator would. With
- * quorum keys it must not: those nodes may be granting locks behind a partition. */
+static bool
+any_node_joins(const struct membership *c)
+{
+    for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
+        struct swim_member m;
+
+        if (membership_entry_is_joining(op) && membership_find_live(c, op->node, &m)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* So that new nodes can join a minority, gives up those that it has missed for remove_dead_after.
+ * With quorum keys it must not: those nodes may be granting locks behind a partition. */
 static void
 minority_step(struct membership *c, usec_t now)
 {
     usec_t after = SETTINGS_LIVE(c->settings->cluster.remove_dead_after);
 
     if (after == 0 || c->majority->state != MAJORITY_NO || c->view->quorum.is_used ||
-        c->life->stage != STOP_NONE || c->self.phase != PHASE_UP) {
+        c->life->stage != STOP_NONE || c->self.phase != PHASE_UP || !any_node_joins(c)) {
         return;
     }
     for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {

@@ -74,6 +74,7 @@ member_summarize(const struct membership *c, node_id id, uint64_t run)
     } else if (cluster_entry_is_serving(op) && m.info->nonce <= op->run) {
         ret.presence = START_SERVING;
         ret.hides = cluster_member_hides(m.info);
+        ret.is_behind = (m.info->ring_ops & CLUSTER_BEHIND) != 0;
         ret.compares = m.info->ready == 0;
     } else {
         ret.presence = m.info->phase == PHASE_JOINING ? START_STARTING : START_SYNCING;

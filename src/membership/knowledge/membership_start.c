@@ -28,7 +28,7 @@ hiding_end(struct membership *c)
     c->out.tell_ready |= cluster_member_hides(&c->self) && c->self.phase != PHASE_JOINING;
     c->out.view_stale |= !c->start->is_judged;
     c->start->is_judged = true;
-    c->self.ring_ops &= ~CLUSTER_HIDES;
+    c->self.ring_ops &= ~(CLUSTER_HIDES | CLUSTER_BEHIND);
 }
 
 void
@@ -47,7 +47,7 @@ membership_start_on_files(struct membership *c, bool is_directory)
     }
     if (c->self.weight > 0 && ring_plan_size(ring) > 0) {
         s->shows_one = s->is_judged = false;
-        c->self.ring_ops |= CLUSTER_HIDES;
+        c->self.ring_ops |= CLUSTER_HIDES | (c->saved->was_out ? CLUSTER_BEHIND : 0);
     }
 }
 
@@ -185,6 +185,7 @@ membership_start_question(const struct membership *c, usec_t now)
         .has_place = s->files == FILES_PLACE,
         .has_memory = s->files == FILES_MEMORY,
         .was_behind = c->saved->was_out,
+        .has_crashed = s->files == FILES_PLACE && !c->saved->run.is_clean,
         .exceeds_one = write_level_may_exceed_one(c->settings),
         .replicas = c->saved->view ? c->saved->view->replicas : 1,
         .stage = c->self.phase != PHASE_JOINING ? START_ENTERED
@@ -271,9 +272,9 @@ membership_start_take_worth(struct membership *c, const struct start_answer *a)
 }
 
 void
-membership_start_on_round(struct membership *c)
+membership_start_on_round(struct membership *c, bool has_none)
 {
-    if (!c->start->is_judged && !hides_above_one(c->start) &&
+    if (!c->start->is_judged && (has_none || !hides_above_one(c->start)) &&
         memcmp(c->view->restored.worth, c->start->worth, sizeof c->start->worth) == 0) {
         hiding_end(c);
     }
@@ -283,6 +284,21 @@ bool
 membership_start_is_behind(const struct membership *c)
 {
     return c->saved->was_out && !c->start->is_judged && write_level_may_exceed_one(c->settings);
+}
+
+/* True if a serving node hides records, and has not run beside this node's last run. */
+static bool
+hider_awaits_self(const struct membership *c, const struct view *v)
+{
+    for (const struct view_node *n = v->node; v->saved && n < v->node + v->count; n++) {
+        const struct ring_entry *was = ring_entries_find(c->saved->rings.used, n->info.id);
+
+        if (n->serving && n->state < MEMBER_DEAD && cluster_member_hides(&n->info) &&
+            (!was || was->run != n->info.nonce)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void
@@ -296,6 +312,7 @@ membership_start_instruct(const struct membership *c, struct view *v)
     r->is_open = v->saved && !s->is_judged;
     r->has_handed_over = r->is_open && c->saved->run.has_handed_over;
     r->earlier_until = c->saved->run.hidden_until;
+    r->is_awaited = hider_awaits_self(c, v);
     r->marks = s->has_marked;
     r->awaited = s->awaited;
     r->hidden_until = s->hidden_until;

@@ -52,8 +52,9 @@ void membership_start_on_refusal(struct membership *c);
 void membership_start_on_majority(struct membership *c);
 /* Adopts the worth of an answer. Returns true if that reveals records above level one. */
 bool membership_start_take_worth(struct membership *c, const struct start_answer *a);
-/* The workers have offered or dropped the records above level one that c->view does not hide. */
-void membership_start_on_round(struct membership *c);
+/* The workers have offered or dropped the records above level one that c->view does not hide.
+ * has_none: no restored record is left at all. */
+void membership_start_on_round(struct membership *c, bool has_none);
 
 /* True until no restored record needs a decision any more. */
 static inline bool

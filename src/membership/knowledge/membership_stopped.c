@@ -5,11 +5,10 @@
 #include "membership/knowledge/membership_ring.h"
 #include "node/core/node.h"
 #include "settings/write_level.h"
-
 #include "store/store_admin.h"
 #include "store/store_pools.h"
-#include <math.h>
 
+#include <math.h>
 #include <string.h>
 
 #define FILL_MAX     0.8                   /* of a limit: the nodes' shares are not equal */
@@ -31,10 +30,29 @@ growth_of(const struct membership *c, const struct view *v)
     return room > 0 ? all / room : HUGE_VAL;
 }
 
+/* The same if they get only the keys without a serving owner. */
+static double
+orphans_growth_of(const struct view *v)
+{
+    size_t points = ring_points(v->ring), orphaned = 0;
+    unsigned placed = 0, serving = 0;
+
+    for (size_t i = 0; i < points; i++) {
+        orphaned += !view_has_serving_owner(v, ring_position_at(v->ring, i));
+    }
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        placed += n->in_ring && n->info.weight > 0;
+        serving += n->serving && n->info.weight > 0;
+    }
+    double share = (double)points * v->replicas / placed;
+
+    return serving > 0 ? 1 + (double)orphaned / serving / share / FILL_MAX : HUGE_VAL;
+}
+
 /* True if they can store the keys above level one, each pool within its reserve. This node's fill
  * stands for theirs. */
 static bool
-others_have_room_above_one(const struct membership *c, double growth)
+reserves_have_room(const struct membership *c, double growth, bool all_levels)
 {
     const struct pools *pools = settings_pools(c->settings);
     struct store_stats s = { .limit = 1 };
@@ -44,7 +62,7 @@ others_have_room_above_one(const struct membership *c, double growth)
         struct store_pool_stats p = store_pool_stats(c->node->store, id);
         double size = (double)(p.memory_bytes + p.flash_bytes);
 
-        if (p.reserve_bytes > 0 && size * growth > (double)p.reserve_bytes) {
+        if ((all_levels || !pools_is_at_one(pools, id)) && p.reserve_bytes > 0 && size * growth > (double)p.reserve_bytes) {
             return false;
         }
     }
@@ -71,7 +89,7 @@ others_have_room(const struct membership *c)
         store_get_stats(c->node->store, &s);
     }
     return (view_is_serving(c->view) || c->deadline->at != 0) && /* else it may lack its share */
-           others_have_room_above_one(c, growth) &&
+           reserves_have_room(c, growth, true) &&
            (double)(s.pages_bytes + s.table_bytes) * growth <= (double)s.limit;
 }
 
@@ -175,7 +193,7 @@ membership_stopped_replaced_at(const struct membership *c, usec_t regular)
         return INT64_MAX;
     }
     if (!membership_ring_lacks_quorum(c, false) ||
-        !others_have_room_above_one(c, growth_of(c, c->view))) {
+        !reserves_have_room(c, growth_of(c, c->view), false)) {
         return regular;
     }
     for (const struct view_node *m = c->view->node; m < c->view->node + c->view->count; m++) {
@@ -192,7 +210,7 @@ membership_stopped_parts(const struct membership *c, const struct view *v)
 {
     return c->life->stage == STOP_KEEPING && !view_is_serving(v) && v->orphans && v->fallback &&
            write_level_may_exceed_one(c->settings) &&
-           others_have_room_above_one(c, growth_of(c, v));
+           reserves_have_room(c, orphans_growth_of(v), false);
 }
 
 uint64_t

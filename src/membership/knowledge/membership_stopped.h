@@ -3,7 +3,7 @@
  *
  * No node can tell a scale-down from the first stops of a shutdown. If the ring shrank with each,
  * the last nodes would evict what the disks have kept. So several stopped nodes keep their places
- * unless the others have room for their keys. They hand over the keys above level one all the same,
+ * unless the others have room for their keys. They hand over the keys above level one if those fit,
  * and are replaced later if most members go on serving.
  */
 #pragma once

@@ -86,7 +86,10 @@ parting_is_awaited(const struct worker *w, const struct command *c)
         return false;
     }
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        is_parting |= n->state == MEMBER_ALIVE && n->info.phase == PHASE_DRAINING && !n->serving;
+        /* When a stopped node is replaced, the fallback passes the keys on. */
+        is_parting |= n->state == MEMBER_LEFT ? n->place == RING_REPLACED
+                                              : n->state == MEMBER_ALIVE && !n->serving &&
+                                                    n->info.phase == PHASE_DRAINING;
     }
     return is_parting && store_presence_of(w->ctx, c->hash) == STORE_NO_RECORD;
 }

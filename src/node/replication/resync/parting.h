@@ -30,5 +30,5 @@ struct parting {
 /* Offers the next records if view->parts asks for that. Sets node.parted at the end. The first
  * worker. */
 void parting_step(struct peers *p, usec_t now);
-/* True if this node is the primary of the command's key, and a stopping node may yet bring it. */
+/* True if this node is the primary of the command's key, and a handover may yet bring it. */
 bool parting_is_awaited(const struct worker *w, const struct command *c);
