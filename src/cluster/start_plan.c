@@ -160,16 +160,24 @@ beside_rival(const struct start_question *q, struct start_answer *a)
 {
     const struct start_rival *r = &q->rival;
 
-    a->worth[START_LAST][WRITE_LEVEL_ALL] = r->disputes_files && r->runs ? START_FOREIGN
-                                            : r->self_was_alone          ? START_YIELDING
-                                                                         : START_TO_VERIFY;
+    a->worth[START_LAST][WRITE_LEVEL_ALL] = r->disputes_files   ? START_FOREIGN
+                                            : r->self_was_alone ? START_YIELDING
+                                                                : START_TO_VERIFY;
     if (q->has_place && !q->has_ring && r->is_below_saved && r->is_premature) {
         return START_TELL;
     }
-    if (r->disputes_files && !r->runs && is_within(a, q->waited, START_DISPUTES)) {
+    if (q->has_place && r->disputes_files && !r->runs && is_within(a, q->waited, START_DISPUTES)) {
         return because(a, START_GATHERS, START_WAIT);
     }
     return r->is_remnant ? START_STAY : START_GIVE_WAY;
+}
+
+bool
+start_plan_keeps_apart(struct start_claim a, struct start_claim b, usec_t now)
+{
+    bool differ = a.cluster != 0 && b.cluster != 0 && a.cluster != b.cluster;
+
+    return differ && (now < a.until || now < b.until);
 }
 
 /* It has a data directory, and still has its saved ring to itself. */

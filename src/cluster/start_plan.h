@@ -44,7 +44,7 @@ enum start_worth {
     START_HIDDEN,       /* they are kept, but neither served nor offered */
     START_IF_CONFIRMED, /* they are dropped */
     START_YIELDING,     /* the cluster's records replace them; this node forgets its removals */
-    START_FOREIGN,      /* the same, and all removals of the cluster cast doubt on them */
+    START_FOREIGN,      /* the same, and those from its files are dropped */
 };
 
 enum start_reason {
@@ -111,6 +111,12 @@ struct start_rival {
     bool self_was_alone; /* or isolated, or in a premature cluster */
 };
 
+/* A node's files are of a cluster that has had no majority since the node started. */
+struct start_claim {
+    uint64_t cluster; /* 0: no claim */
+    usec_t until;     /* it waits for that majority */
+};
+
 enum start_stage {
     START_GATHERING,
     START_TOLD,    /* it has given the saved ring to the others */
@@ -173,3 +179,6 @@ struct start_answer {
 /* Adds a member to the question. Call after setting q->serves and q->has_crashed. */
 void start_plan_add(struct start_question *q, const struct start_member *m);
 struct start_answer start_plan_decide(const struct start_question *q);
+/* True if two nodes serve apart for now, because either may have a wrong data directory. As members
+ * of one cluster with two rings, they could neither vote nor replicate. */
+bool start_plan_keeps_apart(struct start_claim a, struct start_claim b, usec_t now);

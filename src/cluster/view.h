@@ -81,6 +81,7 @@ struct view_restored {
     bool is_open;           /* those above level one have had no verdict yet */
     bool has_handed_over;   /* the same, and its last run ended with a complete handover */
     bool is_awaited;        /* another node may be hiding records until this one has compared */
+    bool is_foreign;        /* the files were those of another cluster */
     bool marks;             /* it is about to resume, and hides the doubtful ones first */
     bool awaits_offers;     /* it has taken over before the keys at level one were compared */
     node_id awaited;        /* a node for which records are hidden; 0: none */

@@ -247,7 +247,8 @@ put_origin(char *p, const struct gossip_message *m)
 {
     p = put(p, m->digest, 8);
     p = put(p, m->seq, 4);
-    return put(p, m->refused, 1);
+    p = put(p, m->refused, 1);
+    return m->id != 0 ? put(put(p, m->id, 8), (uint64_t)m->stamp, 8) : p;
 }
 
 static void
@@ -256,6 +257,10 @@ get_origin(struct input *in, struct gossip_message *m)
     m->digest = get(in, 8);
     m->seq = (uint32_t)get(in, 4);
     m->refused = get(in, 1) != 0;
+    if (in->rest.len >= 8 + 8) { /* 0.5.0 and earlier neither send nor read these */
+        m->id = get(in, 8);
+        m->stamp = m->id != 0 ? (usec_t)get(in, 8) : 0;
+    }
 }
 
 static char *

@@ -176,7 +176,7 @@ gossip_size(const struct gossip_message *m)
     case GOSSIP_RIGHTS:
         return rights_size(m->rights);
     case GOSSIP_ORIGIN:
-        return TLV + 8 + 4 + 1;
+        return TLV + 8 + 4 + 1 + (m->id != 0 ? 8 + 8 : 0);
     case GOSSIP_KEYS:
         return TLV + 8 + 4 + 1 + m->keys.len;
     case GOSSIP_VOTE:

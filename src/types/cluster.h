@@ -309,7 +309,9 @@ enum gossip_kind {
                         agreed ring, if the GOSSIP_RING entries are a draft */
     GOSSIP_ORIGIN,   /* digest: of the sender's installation, or 0; seq: an invitation for a
                         receiver with these seeds (CLUSTER_SEEDS_*); refused: the sender takes the
-                        caller for a stranger. Only in a state */
+                        caller for a stranger; id: the cluster of the sender's files while that has
+                        had no majority, or 0; stamp: how long it still waits for one. Only in a
+                        state */
     GOSSIP_FORMER_SIZE, /* id, incarnation of a dead member; seq: the cluster's size before that
                            death, or 0 if the member is superseded. Only in a state */
     GOSSIP_LINK,     /* id, digest: the receiver and its nonce; refused: the sender's data link to

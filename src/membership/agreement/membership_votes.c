@@ -69,6 +69,7 @@ foreign_files_yield(struct membership *c, usec_t now)
     }
     membership_data_is_damaged(c);
     membership_coverage_on_foreign_records(c);
+    membership_start_on_foreign_files(c);
 }
 
 /* Uses a copy of these entries, with the changes. draft: 0 if they are the agreed ones. */
@@ -156,7 +157,7 @@ membership_votes_learn(struct membership *c, const struct membership_rings *hear
     const struct vote_message *vote = &heard->vote;
     const struct ring_entries *agreed = membership_rings_agreed(heard);
     uint64_t digest = ring_entries_digest(heard->used);
-    enum start_action action = membership_rival_meet(c, &vote->ring, agreed, now);
+    enum start_action action = membership_rival_meet(c, heard, now);
 
     if (action == START_WAIT) {
         return; /* its own cluster may yet resume, and then stays */
@@ -302,9 +303,7 @@ membership_votes_step(struct membership *c, usec_t now)
     v->now = now;
     membership_wake_by(c, consensus_step(c->consensus, &report, now));
     ring_follow(c, now);
-    if (!c->start->had_majority && membership_rival_runs(c, status_of(c)->entries)) {
-        membership_start_on_majority(c);
-    }
+    membership_rival_step(c);
     draft_step(c, now);
 }
 

@@ -43,10 +43,9 @@ ring_tell(struct membership *c, usec_t now)
 }
 
 void
-membership_enter_on_ring(struct membership *c, const struct vote_ring *r,
-                         const struct ring_entries *entries, usec_t now)
+membership_enter_on_ring(struct membership *c, const struct membership_rings *heard, usec_t now)
 {
-    if (c->self.phase == PHASE_JOINING && membership_rival_meet(c, r, entries, now) == START_TELL) {
+    if (c->self.phase == PHASE_JOINING && membership_rival_meet(c, heard, now) == START_TELL) {
         ring_tell(c, now);
     }
 }

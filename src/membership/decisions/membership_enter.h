@@ -7,6 +7,8 @@
 #include "cluster/start_plan.h"
 #include "membership/shared/membership_state.h"
 
+struct membership_rings;
+
 struct membership_enter {
     usec_t ask_at; /* earliest time to request a running node's ring */
     enum { ENTER_UNKNOWN, ENTER_EMPTY, ENTER_FILLED } quorum; /* see empty_follow() */
@@ -17,5 +19,5 @@ struct membership_enter {
  * caller is to change this node's entry accordingly, and else START_WAIT. */
 enum start_action membership_enter_step(struct membership *c, usec_t now);
 /* Call before this node follows an agreed ring. It may take up its saved ring instead. */
-void membership_enter_on_ring(struct membership *c, const struct vote_ring *r,
-                              const struct ring_entries *entries, usec_t now);
+void membership_enter_on_ring(struct membership *c, const struct membership_rings *heard,
+                              usec_t now);

@@ -3,6 +3,7 @@
 #include "cluster/start_plan.h"
 #include "membership/knowledge/membership_life.h"
 #include "membership/knowledge/membership_ring.h"
+#include "membership/knowledge/membership_rival.h"
 #include "membership/knowledge/membership_saved.h"
 #include "proto/gossip_codec.h"
 #include <string.h>
@@ -178,12 +179,16 @@ bool
 membership_identity_origin(const struct membership *c, const struct addr *invited,
                            struct gossip_message *ret)
 {
+    struct start_claim claim = membership_rival_claim(c);
+
     *ret = (struct gossip_message){
         .kind = GOSSIP_ORIGIN,
+        .id = claim.cluster,
+        .stamp = claim.until > c->swim_now ? claim.until - c->swim_now : 0,
         .digest = installation_of(c),
         .seq = invited ? invitation_for(c, invited) : CLUSTER_SEEDS_UNKNOWN,
     };
-    return ret->digest != 0 || ret->seq != CLUSTER_SEEDS_UNKNOWN;
+    return ret->digest != 0 || ret->id != 0 || ret->seq != CLUSTER_SEEDS_UNKNOWN;
 }
 
 /* What a state says about its sender. */
@@ -297,6 +302,14 @@ sender_is_remnant(const struct membership *c, node_id id, const struct sender *s
            now < c->life->join_until + START_DISPUTES;
 }
 
+static struct start_claim
+sender_claim(const struct sender *s, usec_t now)
+{
+    usec_t lasts = s->origin.stamp < START_DISPUTES ? s->origin.stamp : START_DISPUTES;
+
+    return (struct start_claim){ .cluster = s->origin.id, .until = lasts > 0 ? now + lasts : 0 };
+}
+
 node_id
 membership_identity_displaced(const struct membership *c, const struct addr *addr, uint64_t nonce)
 {
@@ -326,7 +339,12 @@ membership_identity_admits_state(struct membership *c, const struct membership_c
         ((!calls && caller_is_early(c, h->from, &s)) || sender_is_remnant(c, h->from, &s, now))) {
         return false;
     }
+    if (!is_other &&
+        start_plan_keeps_apart(membership_rival_claim(c), sender_claim(&s, now), now)) {
+        return false;
+    }
     if (!is_other && (calls ? !s.origin.refused : caller_belongs(c, h, &s))) {
+        membership_rival_on_claim(c, sender_claim(&s, now));
         return true;
     }
     if (is_other || is_final) {

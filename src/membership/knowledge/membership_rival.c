@@ -51,11 +51,70 @@ running_count(const struct membership *c, const struct ring_entries *entries, bo
     return count;
 }
 
-bool
-membership_rival_runs(const struct membership *c, const struct ring_entries *entries)
+/* True if most nodes of a ring run, and use it or have saved it. */
+static bool
+ring_runs(const struct membership *c, const struct ring_entries *entries)
 {
     return 2 * running_count(c, entries, true) > ring_plan_size(entries);
 }
+
+/* True if most nodes of an agreed ring have entered the ring in use, which may be a draft. Each
+ * node that gets the state of one of them finds the same. */
+static bool
+most_have_entered(const struct membership *c, const struct ring_entries *agreed,
+                  const struct ring_entries *used)
+{
+    unsigned count = 0;
+
+    for (const struct ring_entry *op = NULL; ring_entries_next(used, &op);) {
+        struct swim_member m;
+
+        count += op->kind == RING_ENTRY_MEMBER && op->weight > 0 &&
+                 swim_member_find(c->swim, op->node, &m) && m.state == MEMBER_ALIVE &&
+                 m.info->nonce == op->run;
+    }
+    return 2 * count > ring_plan_size(agreed);
+}
+
+/* -- claims ------------------------------------------------------------------------------------ */
+
+struct start_claim
+membership_rival_claim(const struct membership *c)
+{
+    struct start_claim claim = c->start->claim;
+
+    if (claim.cluster != 0 && c->ring->agreed.rank > 1) {
+        claim.cluster = c->ring->agreed.cluster; /* it may have given way since */
+    }
+    return claim;
+}
+
+void
+membership_rival_on_claim(struct membership *c, struct start_claim claim)
+{
+    if (c->start->claim.cluster == 0 && !c->start->is_confirmed) {
+        c->start->claim = claim;
+    }
+}
+
+void
+membership_rival_step(struct membership *c)
+{
+    const struct consensus_status *s = consensus_status(c->consensus);
+    /* A node without files may have founded a cluster because it was the first to start. */
+    bool may_be_premature =
+        ring_plan_size(c->ops) <= 1 && s->ring.cluster != c->start->claim.cluster;
+
+    if (!c->start->had_majority && ring_runs(c, s->entries)) {
+        membership_start_on_majority(c);
+    }
+    if (!c->start->is_confirmed && !may_be_premature && most_have_entered(c, s->entries, c->ops)) {
+        c->start->is_confirmed = true;
+        c->start->claim = (struct start_claim){ .cluster = 0 };
+    }
+}
+
+/* -- other rings ------------------------------------------------------------------------------- */
 
 /* True if this node has started from its files, their cluster has had no majority since, and the
  * ring is that of another one. Either side may then have a wrong data directory. */
@@ -135,7 +194,7 @@ is_remnant(const struct membership *c, const struct vote_ring *r,
     }
     if (r->cluster == s->ring.cluster) {
         return !c->view->quorum.is_used && !ring_plan_is_same_series(r, &s->ring) &&
-               membership_rival_runs(c, s->entries) &&
+               ring_runs(c, s->entries) &&
                running_count(c, s->entries, true) > running_count(c, entries, true);
     }
     return !is_premature(c, &s->ring, s->entries, entries, now) &&
@@ -143,16 +202,18 @@ is_remnant(const struct membership *c, const struct vote_ring *r,
 }
 
 enum start_action
-membership_rival_meet(const struct membership *c, const struct vote_ring *r,
-                      const struct ring_entries *entries, usec_t now)
+membership_rival_meet(const struct membership *c, const struct membership_rings *heard, usec_t now)
 {
+    const struct vote_ring *r = &heard->vote.ring;
+    const struct ring_entries *entries = membership_rings_agreed(heard);
     const struct vote_ring *saved = &c->saved->rings.vote.ring;
     struct start_question q = membership_start_question(c, now);
     struct start_rival *rival = &q.rival;
 
     rival->is_met = true;
     rival->disputes_files = files_are_disputed(c, r);
-    rival->runs = rival->disputes_files && membership_rival_runs(c, entries);
+    rival->runs = rival->disputes_files &&
+                  (ring_runs(c, entries) || most_have_entered(c, entries, heard->used));
     rival->is_below_saved =
         r->generation != 0 && r->cluster != saved->cluster && ring_plan_order(saved, r) > 0;
     rival->is_premature = rival->is_below_saved && (nodes_are_isolated(c, entries) ||
@@ -169,7 +230,6 @@ membership_rival_worth(const struct membership *c, const struct vote_ring *was, 
 
     q.rival.is_met = true;
     q.rival.disputes_files = files_are_disputed(c, &s->ring);
-    q.rival.runs = q.rival.disputes_files && membership_rival_runs(c, s->entries);
     q.rival.self_was_alone = self_is_newcomer(c, was, now);
     return start_plan_decide(&q).worth[START_LAST][WRITE_LEVEL_ALL];
 }

@@ -8,12 +8,19 @@
 #include "cluster/start_plan.h"
 #include "membership/shared/membership_state.h"
 
+struct membership_rings;
+
 /* Asks what this node does about an agreed ring that it has heard of. */
-enum start_action membership_rival_meet(const struct membership *c, const struct vote_ring *r,
-                                        const struct ring_entries *entries, usec_t now);
+enum start_action membership_rival_meet(const struct membership *c,
+                                        const struct membership_rings *heard, usec_t now);
 /* Asks what this node's records are worth in the voters' latest ring, before it uses that. was: the
  * ring in use so far, or the saved one. */
 enum start_worth membership_rival_worth(const struct membership *c, const struct vote_ring *was,
                                         usec_t now);
-/* True if most nodes of a ring run, and use it or have saved it. */
-bool membership_rival_runs(const struct membership *c, const struct ring_entries *entries);
+
+/* Returns the claim that this node makes in its states. */
+struct start_claim membership_rival_claim(const struct membership *c);
+/* A node without a claim adopts that of an admitted node, so that it never links two sides. */
+void membership_rival_on_claim(struct membership *c, struct start_claim claim);
+/* Notes whether this node's cluster has its majority, which ends the claim. Needs a ring. */
+void membership_rival_step(struct membership *c);

@@ -41,6 +41,8 @@ membership_start_on_files(struct membership *c, bool is_directory)
 
     if (is_directory && has_place) {
         s->files = FILES_PLACE;
+        s->claim =
+            (struct start_claim){ c->saved->rings.vote.ring.cluster, s->began + START_DISPUTES };
         c->self.ring_digest = ring_entries_digest(ring); /* announced while it joins */
     } else if (!is_directory) {
         s->files = FILES_MEMORY;
@@ -79,6 +81,12 @@ void
 membership_start_on_majority(struct membership *c)
 {
     c->start->had_majority = true;
+}
+
+void
+membership_start_on_foreign_files(struct membership *c)
+{
+    c->start->is_foreign = true;
 }
 
 bool
@@ -313,6 +321,7 @@ membership_start_instruct(const struct membership *c, struct view *v)
     r->has_handed_over = r->is_open && c->saved->run.has_handed_over;
     r->earlier_until = c->saved->run.hidden_until;
     r->is_awaited = hider_awaits_self(c, v);
+    r->is_foreign = s->is_foreign;
     r->marks = s->has_marked;
     r->awaited = s->awaited;
     r->hidden_until = s->hidden_until;

@@ -24,7 +24,10 @@ struct membership_start {
     bool was_refused;      /* a node has rejected its keys */
     bool has_marked;       /* it has carried out START_MARK */
     bool has_resumed;
+    bool is_foreign;   /* its files have turned out to be START_FOREIGN */
     bool had_majority; /* most nodes of its ring have run with it, since it started */
+    bool is_confirmed; /* most have entered that ring too, so it makes no claim any more */
+    struct start_claim claim;
 
     /* The restored records. */
     enum start_worth worth[START_TIERS][START_LEVELS];
@@ -50,6 +53,7 @@ void membership_start_on_action(struct membership *c, enum start_action action, 
 /* A node has rejected this one's keys or certificate. */
 void membership_start_on_refusal(struct membership *c);
 void membership_start_on_majority(struct membership *c);
+void membership_start_on_foreign_files(struct membership *c);
 /* Adopts the worth of an answer. Returns true if that reveals records above level one. */
 bool membership_start_take_worth(struct membership *c, const struct start_answer *a);
 /* The workers have offered or dropped the records above level one that c->view does not hide.

@@ -256,7 +256,7 @@ packet_rings_take(struct membership *c, bool state, const struct gossip_codec_he
             membership_fetch(c, h->from, now);
         }
     } else if (state) {
-        membership_enter_on_ring(c, &r->vote.ring, membership_rings_agreed(r), now);
+        membership_enter_on_ring(c, r, now);
         membership_votes_learn(c, r, now);
     } else if (swim_member_find(c->swim, h->from, &sender)) {
         membership_votes_received(c, (struct vote_voter){ h->from, h->nonce }, r, now);

@@ -83,11 +83,11 @@ __typeof__(membership_enter_on_ring) __real_membership_enter_on_ring,
     __wrap_membership_enter_on_ring;
 
 void
-__wrap_membership_enter_on_ring(struct membership *c, const struct vote_ring *r,
-                                const struct ring_entries *entries, usec_t now)
+__wrap_membership_enter_on_ring(struct membership *c, const struct membership_rings *heard,
+                                usec_t now)
 {
     if (mutant_current != MUTANT_FOUNDING) {
-        __real_membership_enter_on_ring(c, r, entries, now);
+        __real_membership_enter_on_ring(c, heard, now);
     }
 }
 

@@ -115,6 +115,7 @@ messages_make(struct gossip_message m[KINDS], struct member_info *plain,
                                       .ring_digest = UINT64_MAX - 8, .seq = GOSSIP_AGREED };
     m[n++] = (struct gossip_message){ .kind = GOSSIP_ORIGIN, .digest = UINT64_MAX - 4,
                                       .seq = 0xfffffffc, .refused = true };
+    m[n++] = (struct gossip_message){ .kind = GOSSIP_ORIGIN, .id = UINT64_MAX - 5, .stamp = 7 };
     m[n++] = (struct gossip_message){ .kind = GOSSIP_VOTE, .vote = &vote_plain };
     m[n++] = (struct gossip_message){ .kind = GOSSIP_VOTE, .vote = &vote_full };
     cr_assert(n == KINDS);

@@ -124,6 +124,10 @@ key_was_confirmed(struct node *n, uint64_t hash)
 enum start_worth
 restored_worth(struct node *n, const struct view *v, const struct store_record *r)
 {
+    if (v->restored.is_foreign && r->version <= n->restored_until &&
+        store_is_lone(n->store, STORE_LONE_YIELDS)) {
+        return START_IF_CONFIRMED; /* a key that the cluster lacks may be hidden or lost there */
+    }
     if (r->tombstone || r->version > n->restored_until || v->saved == NULL ||
         (!v->restored.has_handed_over && !view_restored_has_doubts(&v->restored))) {
         return START_TO_VERIFY;

@@ -10,6 +10,8 @@
  *   So after a complete handover, such a record counts only if another node confirms it.
  * - Most owners of a quorum key together have each of its acknowledged writes.
  *
+ * The records from the files of another cluster are dropped at all levels.
+ *
  * Tested in t/unit/node/replication/resync/handoff.c.
  */
 #pragma once
