@@ -19,6 +19,16 @@ struct receiver {
     unsigned keys_max; /* it gets about so many exact notes in a frame */
 };
 
+/* True until this node has forgotten the removals of its time alone or in another cluster. The
+ * members may ask for notes earlier, because the ring can still show its id as serving. */
+static bool
+notes_are_foreign(const struct worker *w)
+{
+    struct store *s = w->node->store;
+
+    return store_is_lone(s, STORE_LONE_FORGETS) && store_is_lone(s, STORE_LONE_YIELDS);
+}
+
 /* Fills a body with the next notes. Returns true after the last. */
 static bool
 body_fill(struct worker *w, struct peer_frame *f, char *body, uint64_t *cursor, struct receiver to)
@@ -29,7 +39,7 @@ body_fill(struct worker *w, struct peer_frame *f, char *body, uint64_t *cursor, 
 
     for (unsigned n = 0;
          n < READS_MAX && keys < to.keys_max && f->count + STORE_REMOVALS_MAX <= NOTES_MAX; n++) {
-        if (!store_read_removals(w->node->store, cursor, &some)) {
+        if (notes_are_foreign(w) || !store_read_removals(w->node->store, cursor, &some)) {
             return true;
         }
         for (unsigned i = 0; i < some.count; i++) {
@@ -133,7 +143,7 @@ removal_sync_write_floors(struct worker *w, uint64_t id)
         for (; f.count < FLOORS_MAX && part < STORE_PARTS; part++) {
             uint64_t floor = store_newest_removal(w->node->store, part);
 
-            if (floor != 0) {
+            if (floor != 0 && !notes_are_foreign(w)) {
                 peer_write_hash(part, head + PEER_HEADER + f.body_len);
                 peer_write_hash(floor, head + PEER_HEADER + f.body_len + PEER_HASH);
                 f.body_len += 2 * PEER_HASH;
