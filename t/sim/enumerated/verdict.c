@@ -98,6 +98,17 @@ foreign_files_tie_without_current(const struct situation *s)
 }
 
 static bool
+foreign_files_may_win_tie(const struct situation *s)
+{
+    bool is_tie =
+        files_count(s, NODES, 1u << FILES_FOREIGN) == 1 && files_count(s, NODES, DATA) == 1;
+    bool is_sole_seed = s->c->seeds != SEEDS_ALL && s->c->files[0] == FILES_FOREIGN;
+
+    return is_tie && s->started == NODES &&
+           (is_sole_seed || files_count(s, NODES - 1, 1u << FILES_FOREIGN) == 1);
+}
+
+static bool
 no_minority_has_foreign_files(const struct situation *s)
 {
     return files_count(s, NODES, 1u << FILES_FOREIGN) == 0 || no_majority_has_data(s);
@@ -126,6 +137,9 @@ static const struct excuse {
       "The nodes with foreign files are the larger cluster, and may stay." },
     { foreign_files_tie_without_current, OF(FOREIGN),
       "The foreign files are current, and neither a majority nor current files oppose them." },
+    { foreign_files_may_win_tie, OF(FOREIGN) | LOSSES,
+      "One data directory stands against one foreign directory. The node without either makes a "
+      "majority with the first that it meets, and no node can know which cluster is real." },
     { no_minority_has_foreign_files, OF(FOREIGN_REMOVES),
       "A key at one may be lost in an outage. It must only outlast a minority's foreign files." },
 };
