@@ -91,7 +91,7 @@ peers_judge(const struct start_question *q, struct start_answer *a)
     if (t->has_run_on) {
         return START_TO_VERIFY; /* its notes on removals judge the records */
     }
-    if ((most_are_silent && t->unheard > 0) || peers->behind > 0 ||
+    if ((most_are_silent && t->unheard > 0) || (peers->behind > 0 && t->lacks_live) ||
         (peers->offering > 0 && q->stage == START_ENTERED) ||
         (peers->absent > 0 && is_within(a, q->waited, START_HIDES))) {
         return START_HIDDEN;

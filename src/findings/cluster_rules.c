@@ -16,6 +16,7 @@ struct survey {
     struct slice release;
     bool has_other_release;
     bool has_rollout; /* a member does not serve */
+    bool has_syncing; /* a live member has yet to serve */
     bool lacks_zone;  /* of a member */
     unsigned away;    /* members that are down, and still have keys */
     char absent[128]; /* their names */
@@ -227,6 +228,7 @@ survey_add(struct survey *s, const struct listed_member *m)
     if (!member_list_is_down(m)) {
         s->has_other_release |= s->release.ptr != NULL && !slice_eq(s->release, release);
         s->release = release;
+        s->has_syncing |= !member_says(m, "phase", "up");
     }
     if (!member_list_is_witness(m) && (!member_list_is_down(m) || member_is_away(m))) {
         survey_add_zone(s, m);
@@ -347,8 +349,9 @@ node_check(struct finding_list *l, const struct survey *s)
     char time[DURATION_MAX];
 
     if (quorum == FINDING_quorum_resyncs || quorum == FINDING_quorum_orphaned) {
-        /* Stopped nodes count too, but only if the others are no majority of some keys. */
-        bool awaits = 2 * s->away >= stat_rows_number(s->head, "replicas");
+        /* Absent nodes are needed, unless those that resync will be a majority of all keys. */
+        bool awaits = 2 * s->away >= stat_rows_number(s->head, "replicas") ||
+                      (s->away > 0 && !s->has_syncing);
 
         finding_list_add(l, awaits ? FINDING_quorum_orphaned : FINDING_quorum_resyncs, 0, "%s",
                          s->absent);
