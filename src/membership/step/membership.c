@@ -226,7 +226,10 @@ membership_datagram(struct membership *c, const struct addr *from, struct slice 
             membership_wake_by(c, c->due);
             membership_disk_step(c, now);
             membership_quorum_step(c, now);
+            struct slice ring = membership_file_step(c); /* a vote may have made it complete */
+
             output_fill(c, out);
+            out->ring = ring;
             return;
         }
     }
