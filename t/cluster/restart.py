@@ -5,6 +5,7 @@ Arguments name the scenarios to run.
 """
 
 import os
+import re
 import signal
 import sys
 
@@ -71,13 +72,32 @@ def outdated_node_starts_first():
         values = store(c.node(0), records(b"key", 600, b"later"))
         change(c, values)
         c.power_off()
-        tap.ok(c.restart(2).logs("waiting at most 30 s"), "node 2 has read its disk")
+        early = c.restart(2)
+        c.until(lambda: re.search("node waits for|miss until", early.ctl("status")[1]), "it waits")
         c.restart(0)
         c.restart(1)
         c.synced()
         c.expect({**dict.fromkeys(flushed), **values}, "no old value is back, and no key is lost")
 
 
+def early_node_serves_without_the_later_one():
+    """Its own values miss until that node is back."""
+    with Machines(2, gossip_profile="lan", **DURABLE) as c:
+        c.synced()
+        values = store(c.node(0), records(b"key", 300))
+        c.leave(0)
+        values.update(store(c.node(1), records(b"key", 100, b"second")))
+        c.leave(1)
+        c.restart(0)
+        c.all_store([0], records(b"new", 100))
+        c.expect(dict.fromkeys(values), "no value from before the start is served")
+        name = "127.0.0.1:%d" % c.client_ports[1]
+        c.until(lambda: "miss until %s is back" % name in c.node(0).ctl("status")[1], "status")
+        c.restart(1)
+        c.synced()
+        c.expect(values | records(b"new", 100), "each key has its latest value")
+
+
 if __name__ == "__main__":
     run([simultaneous_stop_keeps_all_data, returning_owners_keep_only_unchanged_keys,
-         outdated_node_starts_first], sys.argv[1:])
+         outdated_node_starts_first, early_node_serves_without_the_later_one], sys.argv[1:])

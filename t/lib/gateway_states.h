@@ -14,6 +14,7 @@ struct states_spec {
     unsigned from; /* the sender */
     unsigned dead; /* a bit for each node */
     unsigned out;  /* likewise: its keys have failed over */
+    unsigned left; /* likewise: it has stopped in order */
     uint64_t epoch;
     uint64_t run;  /* another value makes another cluster at the same addresses */
     uint32_t keys; /* digest of the key ring */
@@ -67,6 +68,7 @@ states_view(struct states_spec spec)
                                              .version_max = CLUSTER_VERSION,
                                              .host = "10.0.0.1" };
         node[i].state = spec.dead >> i & 1 ? MEMBER_DEAD : MEMBER_ALIVE;
+        node[i].state = spec.left >> i & 1 ? MEMBER_LEFT : node[i].state;
     }
     v = view_new(1, states_id(spec.from), node, STATES_NODES, entries);
     assert(v);

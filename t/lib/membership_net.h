@@ -325,6 +325,7 @@ work(int i, struct membership_out *out)
                                         .device = n->device,
                                         .fetched_at = (uint64_t)n->fetched_at,
                                         .moved_at = n->moves ? (uint64_t)world.now : 0,
+                                        .parted = v->parts ? v->ring_number : 0,
                                         .restart = cluster_restart_bits(n->restart_time),
                                         .votes_saved = n->votes_saved };
 
@@ -625,4 +626,27 @@ partition(const char *side)
             world.cut[i][k] = side[i] != side[k];
         }
     }
+}
+
+/* True if some of the node's restored records at that level have this worth. */
+static inline bool
+has_worth(int i, enum write_level level, enum start_worth worth)
+{
+    const struct view_restored *r = &world.node[i].view->restored;
+
+    return r->worth[START_LAST][level] == worth || r->worth[START_EARLIER][level] == worth;
+}
+
+/* True if the node hides its restored records at level all. */
+static inline bool
+hides(int i)
+{
+    return has_worth(i, WRITE_LEVEL_ALL, START_HIDDEN);
+}
+
+/* True if it drops those that no other node confirms. */
+static inline bool
+drops(int i)
+{
+    return has_worth(i, WRITE_LEVEL_ALL, START_IF_CONFIRMED);
 }

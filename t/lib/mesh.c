@@ -39,6 +39,22 @@ mesh_adopt(struct mesh *m, unsigned i, struct view *v)
     view_free(old);
 }
 
+/* Sets what node i does with the records of its files. */
+static void
+mesh_instruct_files(const struct mesh *m, unsigned i, struct view *v)
+{
+    v->saved = m->saved[i];
+    v->restored.is_open = v->saved != NULL;
+    v->restored.has_handed_over = m->has_handed_over && v->saved;
+    v->restored.worth[START_LAST][WRITE_LEVEL_ALL] = m->hides[i]             ? START_HIDDEN
+                                                     : m->lacks_later_writes ? START_IF_CONFIRMED
+                                                                             : START_TO_VERIFY;
+    v->keeps_keys = v->parts = m->parts[i];
+    for (unsigned k = 0; k < m->count; k++) {
+        v->has_hider |= m->hides[k];
+    }
+}
+
 static struct view *
 mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
 {
@@ -88,10 +104,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     v->grown_at = m->grown_at;
     v->was_away = v->has_missed = m->was_away[i];
     v->is_foreign = m->is_foreign[i];
-    v->saved = m->saved[i];
-    v->restored.has_handed_over = m->has_handed_over && v->saved;
-    v->restored.worth[START_LAST][WRITE_LEVEL_ALL] =
-        m->lacks_later_writes ? START_IF_CONFIRMED : START_TO_VERIFY;
+    mesh_instruct_files(m, i, v);
     v->keeps_deletions = m->keeps_deletions;
     v->will_return = m->will_return && m->stops[i];
     v->minority = m->minority;

@@ -42,6 +42,8 @@ struct mesh {
     const struct view *saved[MESH_MAX];         /* the ring of its last run */
     bool              has_handed_over;          /* in that ring */
     bool              lacks_later_writes;       /* a node of that ring has lost its files */
+    bool              hides[MESH_MAX];          /* its restored records at level all */
+    bool              parts[MESH_MAX];          /* it stops, and keeps its place and its keys */
     enum view_lag     lag;
     usec_t            former_since;             /* if set, the nodes have served all keys */
     bool              is_behind[MESH_MAX], has_served[MESH_MAX];

@@ -85,8 +85,8 @@ def absent_node_starts_first() -> None:
         c.until(lambda: not any(read(c.node(0), changed).values()), "the new values expire")
         c.power_off()
         c.restart(2)
-        c.until(lambda: any(value == b"first" for value in read(c.node(2), changed).values()),
-                "the node serves alone")
+        c.until(lambda: write(c.node(2), records(b"new", 1)), "the node serves alone")
+        c.expect(dict.fromkeys(values), "it hides its values, since the others may have served on")
         c.restart(0)
         c.restart(1)
         c.synced()

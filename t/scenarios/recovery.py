@@ -59,7 +59,7 @@ def node_answers_until_it_serves():
                 "the log has the progress")
         c.set_disk(0, "runs")
         c.until(lambda: health(node)["state"] == "joining", "it has read its disk")
-        c.until(lambda: "waiting at most 30 s for the earlier" in node.stderr(), "the log says why")
+        c.until(lambda: "the node waits for" in node.ctl("status")[1], "status says why")
         answers_without_data(node, b"key-1", b"waiting to join its cluster")
         c.restart(1)
         c.synced()

@@ -6,6 +6,7 @@ Arguments name the scenarios to run.
 
 import contextlib
 import os
+import re
 import shutil
 import sys
 import tempfile
@@ -15,11 +16,12 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from cluster import free_ports  # noqa: E402
+from cluster import Node, free_ports  # noqa: E402
 from machines import Machines, read, records, run, store, write  # noqa: E402
 
 POOLS = "sessions prefix=sess level=all reserve=50%\n"
 VALUE = b"v" * 4000
+DEFAULT_TIMERS = {"gossip_profile": "lan"}
 
 
 def sessions_outlast(flood: int, **settings: object) -> None:
@@ -207,9 +209,76 @@ def two_nodes_lose_their_disks_and_are_flushed_before_the_third_starts() -> None
         c.expect(changed | kept, "no session is lost, and no old one is back")
 
 
+def locks_granted(node: Node, locks: dict) -> int:
+    with node.conn() as conn:
+        return sum(conn.ask(b"add %s 0 0 1\r\nx\r\n" % key) != b"NOT_STORED\r\n" for key in locks)
+
+
+@contextlib.contextmanager
+def last_node_does_not_boot() -> Iterator[tuple]:
+    """Yields the cluster, the sessions that only node 2 has changed, the others, and held locks."""
+    levels = "sess=all,lock=quorum"
+    with Machines(3, disks=True, replicas=3, write_levels=levels, **DEFAULT_TIMERS) as c:
+        c.synced()
+        locks = records(b"lock", 100)
+        c.all_store([0], locks)
+        changed, kept = stop_all_and_write_between(c)
+        c.restart(0)
+        c.restart(1)
+        new = records(b"page", 100) | records(b"sesslater", 100)
+        c.until(lambda: all(write(node, new) == new for node in c.running()), "both serve", 10)
+        c.expect(new, "pages and new sessions are read")
+        c.expect(dict.fromkeys(changed), "no old or ended session is served")
+        name = "127.0.0.1:%d" % c.client_ports[2]
+        hidden = re.compile(r"from before the start miss until %s is back" % re.escape(name))
+        c.until(lambda: hidden.search(c.node(1).ctl("status")[1]), "status names node 2")
+        c.quorum_is("served")
+        yield c, changed, kept | new, locks
+
+
+def sessions_are_back_if_the_last_node_boots_late() -> None:
+    with last_node_does_not_boot() as (c, changed, kept, locks):
+        replaced = dict.fromkeys(list(kept)[:50], b"third") | dict.fromkeys(list(kept)[50:100])
+        c.all_store([0], replaced)
+        c.restart(2)
+        c.synced()
+        c.expect(changed | kept | replaced | locks, "each key has its latest value")
+
+
+def held_locks_survive_if_the_last_node_is_forgotten() -> None:
+    with last_node_does_not_boot() as (c, changed, _, locks):
+        tap.is_(locks_granted(c.node(0), locks), 0, "each lock is still held")
+        name = "127.0.0.1:%d" % c.client_ports[2]
+        c.until(lambda: c.node(1).ctl("forget", name)[0] == 0, "node 2 is forgotten")
+        c.synced()
+        c.quorum_is("served")
+        tap.is_(locks_granted(c.node(0), locks), 0, "also after forget")
+        c.expect(dict.fromkeys(changed), "no old or ended session is back")
+
+
+def status_names_the_absent_node_and_a_time_after_a_power_cut() -> None:
+    """The third node was no majority, so the other two hide their sessions only for a time."""
+    with Machines(3, disks=True, replicas=3, write_level="all", fsync="always",
+                  **DEFAULT_TIMERS) as c:
+        c.synced()
+        sessions = store(c.node(0), records(b"sess", 300))
+        c.power_off()
+        c.restart(0)
+        c.restart(1)
+        new = records(b"new", 100)
+        c.until(lambda: all(write(node, new) == new for node in c.running()), "both serve", 10)
+        hidden = re.compile(r"until 127.0.0.1:%d is back, for at most \d+ s" % c.client_ports[2])
+        c.until(lambda: hidden.search(c.node(0).ctl("status")[1]), "status names both", 20)
+        c.until(lambda: read(c.node(0), sessions) == sessions, "the sessions are back", 60)
+        c.expect(sessions | new, "each node serves them")
+
+
 if __name__ == "__main__":
     run([sessions_outlast_stops_in_turn, sessions_outlast_stops_beside_quorum_keys,
          sessions_outlast_stops_right_after_a_flood, early_node_waits_for_the_later_replica,
          last_node_loses_its_disk, last_node_is_forgotten, fallback_loses_its_disk,
          fallback_is_forgotten, sole_seed_loses_its_disk_and_starts_first,
-         two_nodes_lose_their_disks_and_are_flushed_before_the_third_starts], sys.argv[1:])
+         two_nodes_lose_their_disks_and_are_flushed_before_the_third_starts,
+         sessions_are_back_if_the_last_node_boots_late,
+         held_locks_survive_if_the_last_node_is_forgotten,
+         status_names_the_absent_node_and_a_time_after_a_power_cut], sys.argv[1:])

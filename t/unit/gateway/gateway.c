@@ -222,6 +222,21 @@ Test(gateway, asks_the_members_when_its_links_are_silent)
     cr_assert(out.is_lost && called[1] > 0 && called[2] > 0);
 }
 
+/* After a shutdown, any of them may start first. */
+Test(gateway, asks_the_stopped_members_only_while_it_is_lost)
+{
+    pull((struct states_spec){ .epoch = 1 });
+    push((struct states_spec){ .epoch = 2, .left = 4, .out = 4 });
+    cr_assert_eq(alive(), 3);
+    pass(60 * SEC, true);
+    cr_assert_eq(called[2], 0);
+    pass(20 * SEC, false);
+    called[2] = 0;
+    pass(10 * SEC, false);
+    cr_assert(out.is_lost);
+    cr_assert(called[2] >= 10 && called[2] <= 25, "once or twice a second: %u", called[2]);
+}
+
 Test(gateway, a_truncated_state_is_refused)
 {
     struct buf state = states_write((struct states_spec){ .epoch = 1 }, now);

@@ -94,7 +94,7 @@ Test(membership_dead, removed_member_stays_removed_after_restart)
 Test(membership_dead, live_node_that_was_removed_rejoins)
 {
     for (int i = 0; i < 3; i++) {
-        set(i, "auto_forget", "20s");
+        set(i, "auto_forget", i < 2 ? "20s" : "10m"); /* it does not give the others up */
     }
     cluster(3);
     for (int i = 0; i < 2; i++) {

@@ -155,6 +155,30 @@ Test(membership_disk, whole_cluster_goes_on_with_its_series_if_it_has_saved_vote
     }
 }
 
+/* Otherwise it would take back quorum keys that were removed since the failover. */
+Test(membership_disk, node_saves_that_it_has_all_writes_again_after_a_failover)
+{
+    struct buf current = { 0 };
+
+    for (int i = 0; i < 3; i++) {
+        set(i, "data_dir", "somewhere");
+    }
+    cluster_with_disks(3, "quorum");
+    stop(2);
+    pass(10 * SEC);
+    for (int i = 0; i < 2; i++) {
+        const struct buf *saved = &world.node[i].saved_ring;
+
+        current.len = 0;
+        cr_assert(world.node[i].view->quorum.complete_until == INT64_MAX);
+        cr_assert(membership_write_ring(world.node[i].control, &current));
+        cr_assert(eq(sz, saved->len, current.len));
+        cr_expect(memcmp(saved->ptr + GOSSIP_CODEC_HEADER, current.ptr + GOSSIP_CODEC_HEADER,
+                         current.len - GOSSIP_CODEC_HEADER) == 0, "node %d", i);
+    }
+    buf_free(&current);
+}
+
 Test(membership_disk, failover_waits_for_a_hanging_disk_only_briefly)
 {
     cluster_with_disks(3, "quorum");

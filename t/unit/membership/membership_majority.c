@@ -21,7 +21,7 @@ in_minority(int i)
     return minority;
 }
 
-/* The partition outlasts rereplicate_after and remove_dead_after.  Capitals are a majority. */
+/* Capitals are a majority. The partition outlasts rereplicate_after and their remove_dead_after. */
 static void
 partition_check(const char *side)
 {
@@ -29,7 +29,7 @@ partition_check(const char *side)
 
     for (int i = 0; i < count; i++) {
         set(i, "replace_after", "10s");
-        set(i, "auto_forget", "20s");
+        set(i, "auto_forget", side[i] < 'a' ? "20s" : "70s");
     }
     cluster_with_copies(count);
     for (int i = 0; i < count; i++) {
@@ -115,6 +115,64 @@ Test(membership_majority, forgetting_dead_nodes_ends_a_minority)
     cr_expect_not(in_minority(2));
     cr_expect_eq(world.node[2].noted[MEMBERSHIP_MINORITY], 2, "its start and its end are logged");
     agree(1, 1);
+}
+
+static void
+cluster_that_forgets(int count, const char *level)
+{
+    for (int i = 0; i < NODES; i++) {
+        set(i, "replicas", "3");
+        set(i, "write_level", level);
+        set(i, "rereplicate_after", "10s");
+        set(i, "remove_dead_after", "30s");
+    }
+    cluster(count);
+}
+
+/* With quorum keys, the absent nodes may be granting locks behind a partition. */
+Test(membership_majority, minority_gives_the_others_up_only_without_quorum_keys)
+{
+    for (int has_locks = 0; has_locks < 2; has_locks++) {
+        cluster_that_forgets(3, has_locks ? "quorum" : "all");
+        stop(0);
+        stop(1);
+        for (int i = 3; i < 5; i++) {
+            start(i);
+            seeds(i, 2, 3);
+        }
+        pass(29 * SEC);
+        cr_expect(in_minority(2) && places(2) == 3 && !serving(3), "locks: %d", has_locks);
+        pass(31 * SEC);
+        cr_expect_eq(in_minority(2), has_locks);
+        cr_expect_eq(serving(3) + serving(4), has_locks ? 0 : 2);
+        agree(3, has_locks ? 1 : 3);
+        teardown();
+        setup();
+    }
+}
+
+/* The minority has founded a later series of rings, so its ring is the higher one. */
+Test(membership_majority, majority_outranks_a_minority_that_has_given_it_up)
+{
+    static const char *const sides[] = { "aaBBB", "AAAbb", "aBB" };
+
+    for (size_t k = 0; k < sizeof sides / sizeof *sides; k++) {
+        unsigned count = (unsigned)strlen(sides[k]);
+
+        cluster_that_forgets((int)count, "all");
+        partition(sides[k]);
+        pass(90 * SEC);
+        for (unsigned i = 0; i < count; i++) {
+            cr_assert_eq(places((int)i), count / 2 + (sides[k][i] < 'a'), "%s: %u", sides[k], i);
+        }
+        heal();
+        agree(count, count);
+        for (unsigned i = 0; i < count; i++) {
+            cr_expect_eq(world.node[i].rejoined, sides[k][i] >= 'a', "%s: %u", sides[k], i);
+        }
+        teardown();
+        setup();
+    }
 }
 
 Test(membership_majority, deletions_are_kept_while_a_member_is_away)

@@ -23,6 +23,12 @@ outage(int count, usec_t apart)
     pass(SEC);
 }
 
+static bool
+hides_level_one(int i)
+{
+    return has_worth(i, WRITE_LEVEL_ONE, START_HIDDEN);
+}
+
 /* After a power failure each node serves its own data again, and none needs a full resync. */
 Test(membership_restore, full_restart_keeps_all_data)
 {
@@ -38,15 +44,20 @@ Test(membership_restore, full_restart_keeps_all_data)
     }
 }
 
-/* They wait first, since the missing node may have later writes. */
+/* They hide their records for 30 s, since the missing node may have later writes. */
 Test(membership_restore, nodes_serve_their_copies_after_an_outage_with_a_missing_node)
 {
     outage(3, 0);
     start_again(0);
     start_again(1);
-    pass(25 * SEC);
+    pass(2 * SEC);
     cr_expect(eq(int, serving(0) + serving(1), 0));
-    pass(15 * SEC);
+    pass(8 * SEC);
+    cr_expect(serving(0) && serving(1));
+    pass(19 * SEC);
+    cr_expect(hides_level_one(0) && hides_level_one(1));
+    pass(2 * SEC);
+    cr_expect(not(hides_level_one(0) || hides_level_one(1)));
     cr_expect(serving(0) && serving(1));
     cr_expect(lt(uint, 0, world.node[0].noted[MEMBERSHIP_OUTAGE]));
     cr_expect(world.node[0].compared && world.node[1].compared);
@@ -73,7 +84,7 @@ Test(membership_restore, locked_out_node_keeps_its_data)
     set(0, "join", "somewhere");
     for (int i = 0; i < 3; i++) {
         start_with_keys(i, i + 1);
-        pass(20 * SEC);
+        pass(SEC);
     }
     pass(600 * SEC);
     for (int i = 0; i < 3; i++) {
@@ -85,9 +96,10 @@ Test(membership_restore, locked_out_node_keeps_its_data)
         cr_expect(i == 2 || !serving(2), "it does not forget that there were others");
         start_with_keys(i, 9);
         pass(i == 0 ? 100 * SEC : 20 * SEC);
+        cr_expect(eq(int, serving(0), i > 0), "it waits until it has met a node");
     }
     for (int i = 0; i < 3; i++) {
-        cr_expect(serving(i) && !world.node[i].rejoined, "node %d", i);
+        cr_expect(serving(i) && world.node[i].rejoined == (i == 2), "node %d", i);
         cr_expect(eq(int, membership_is_locked_out(world.node[i].control), false));
     }
 }
@@ -113,7 +125,7 @@ Test(membership_restore, locked_out_node_forms_no_cluster_of_its_own)
 }
 
 /* Two of three are given the right keys, and the third a while later. */
-Test(membership_restore, locked_out_node_with_records_waits)
+Test(membership_restore, locked_out_node_with_records_waits_until_it_meets_another)
 {
     outage(3, 0);
     set(0, "join", "somewhere");
@@ -125,24 +137,26 @@ Test(membership_restore, locked_out_node_with_records_waits)
         stop(i);
         pass(2 * SEC);
         start_with_keys(i, 9);
-        pass(i == 1 ? 300 * SEC : 20 * SEC);
+        pass(10 * SEC);
+        cr_expect(eq(int, serving(0) + serving(1) + serving(2), i == 0 ? 0 : i + 1), "node %d", i);
+        pass(i == 1 ? 290 * SEC : 10 * SEC);
     }
     for (int i = 0; i < 3; i++) {
-        cr_expect(serving(i) && !world.node[i].rejoined, "node %d", i);
+        cr_expect(serving(i) && world.node[i].rejoined == (i == 2), "node %d", i);
     }
 }
 
-/* ... but not forever, if that node is never repaired. */
-Test(membership_restore, locked_out_node_with_records_continues_eventually)
+/* The third node is never repaired. */
+Test(membership_restore, nodes_with_records_and_common_keys_serve_beside_a_locked_out_one)
 {
     outage(3, 0);
     set(0, "join", "somewhere");
     for (int i = 0; i < 3; i++) {
         start_with_keys(i, i < 2 ? 1 : 2);
     }
-    pass(500 * SEC);
-    cr_expect(eq(int, serving(0) + serving(1) + serving(2), 0));
-    pass(200 * SEC);
+    pass(10 * SEC);
+    cr_expect(serving(0) && serving(1) && hides_level_one(0) && hides_level_one(1));
+    pass(690 * SEC);
     cr_expect(serving(0) && serving(1) && !serving(2));
 }
 
@@ -308,7 +322,7 @@ Test(membership_restore, new_nodes_wait_with_the_nodes_that_have_records)
     start_again(0);
     start_again(3);
     start_again(4);
-    pass(20 * SEC);
+    pass(2 * SEC);
     cr_expect(not(serving(0) || serving(3) || serving(4)));
     cr_expect(eq(uint, world.node[3].noted[MEMBERSHIP_AWAITS], 1));
     start_again(1);
@@ -354,9 +368,9 @@ Test(membership_restore, new_node_serves_alone_if_the_waiting_node_stays_away)
     start_again(3);
     pass(SEC);
     stop(0);
-    pass(30 * SEC);
+    pass(2 * SEC);
     cr_expect(not(serving(3)));
-    pass(60 * SEC);
+    pass(SEC * 13);
     cr_expect(serving(3));
 }
 
@@ -369,12 +383,14 @@ Test(membership_restore, new_node_that_has_served_alone_does_not_replace_the_clu
     cr_expect(serving(3) && world.node[3].view->quorum.lacks_lease, "it is not one of its seeds");
     start_again(0);
     pass(25 * SEC);
+    cr_expect(serving(0) && hides(0) && world.node[0].view->quorum.lacks_lease);
     start_again(1);
     start_again(2);
     pass(30 * SEC);
     expect_one_cluster(id, 4);
     for (int i = 0; i < 4; i++) {
-        cr_expect(eq(int, world.node[i].rejoined, i == 3), "node %d", i);
+        cr_expect(eq(int, world.node[i].rejoined, i > 0), "node %d", i);
+        cr_expect(not(hides(i) || world.node[i].noted[MEMBERSHIP_LOST_WRITES]), "node %d", i);
     }
 }
 

@@ -152,9 +152,13 @@ saved_ring_make_old(struct buf *ring)
     cr_assert(gossip_codec_open(&r, slice_of(ring->ptr, ring->len), label) == GOSSIP_CODEC_OK);
     cr_assert(buf_add(&old, ring->ptr, GOSSIP_CODEC_HEADER));
     while (gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK) {
-        if (m.kind != GOSSIP_ALIVE && (m.kind != GOSSIP_DIGEST || m.digest != MEMBERSHIP_SEEDS)) {
+        struct saved_run field = { 0 };
+
+        cr_assert(saved_run_read(&field, &m));
+        if (m.kind != GOSSIP_ALIVE && !field.has_disk && field.seeds == 0) {
             cr_assert(gossip_codec_append(&m, &old));
         }
+        saved_run_fini(&field);
     }
     buf_free(ring);
     *ring = old;

@@ -25,6 +25,40 @@ cluster_with_disks(int count, const char *replicas, const char *level, bool is_f
     set(0, "join", "somewhere");
 }
 
+/* No test that calls this outlasts rereplicate_after. */
+static void
+replace_late(void)
+{
+    for (int i = 0; i < NODES; i++) {
+        set(i, "rereplicate_after", "10m");
+        set(i, "remove_dead_after", "1h");
+    }
+}
+
+static bool
+refuses_locks(int i)
+{
+    return quorum_status_of(world.node[i].view).keys == QUORUM_STATUS_REFUSED;
+}
+
+/* True if the node serves, and has neither shown nor dropped the records of its files. */
+static bool
+serves_and_hides(int i)
+{
+    return serving(i) && hides(i) && !drops(i);
+}
+
+/* Checks that all nodes serve, and that none has given up the records of its files. */
+static void
+expect_all_back(unsigned count)
+{
+    agree(count, count);
+    for (int i = 0; i < (int)count; i++) {
+        cr_expect(not(hides(i)), "node %d", i);
+        cr_expect(zero(uint, world.node[i].noted[MEMBERSHIP_LOST_WRITES]), "node %d", i);
+    }
+}
+
 static void
 stop_in_turn(int from, int to, usec_t apart)
 {
@@ -61,16 +95,17 @@ Test(membership_stopped, full_cluster_keeps_its_ring_through_stops_and_starts_in
         unsigned least;
         const char *why;
     } rows[] = {
-        { "2", "all", 10 * SEC, 5, "the pauses outlast rereplicate_after and remove_dead_after" },
+        { "2", "all", 10 * SEC, 5, "the pauses are shorter than rereplicate_after" },
         { "2", "quorum", 0, 4, "only the first stop is a drain" },
         { "2", "one", 0, 5, "the second stop leaves keys without a replica" },
-        { "3", "quorum", 10 * SEC, 5, "the second stop leaves keys without a quorum" },
+        { "3", "quorum", 2 * SEC, 5, "the second stop leaves keys without a quorum" },
         { "4", "all", 0, 5, "the third stop leaves no majority" },
         { "1", "one", 0, 4, "only the first node hands its keys over" },
     };
 
     for (size_t k = 0; k < effort(2, sizeof rows / sizeof *rows); k++) {
         cluster_with_disks(5, rows[k].replicas, rows[k].level, true);
+        replace_late();
         for (int i = 0; i < 4; i++) {
             stop_in_turn(i, i + 1, rows[k].apart);
             cr_assert(ge(uint, places(4), rows[k].least), "stop %d: %s", i, rows[k].why);
@@ -98,6 +133,7 @@ Test(membership_stopped, cluster_with_room_shrinks_with_each_stop)
 Test(membership_stopped, forgotten_nodes_lose_their_places_in_a_full_cluster)
 {
     cluster_with_disks(5, "2", "all", true);
+    replace_late();
     stop_in_turn(0, 2, SEC);
     forget(4, 0);
     forget(4, 1);
@@ -105,13 +141,88 @@ Test(membership_stopped, forgotten_nodes_lose_their_places_in_a_full_cluster)
     agree(3, 3);
 }
 
-Test(membership_stopped, single_stopped_node_of_a_full_cluster_is_replaced_late, LONG_ONLY)
+Test(membership_stopped, stopped_nodes_of_a_full_cluster_are_replaced_while_half_of_it_serves)
 {
-    cluster_with_disks(3, "2", "all", true);
-    stop_in_turn(0, 1, 700 * SEC);
-    agree(3, 2);
-    pass(60 * SEC);
-    agree(2, 2);
+    static const struct {
+        int count, stops;
+        bool are_replaced;
+        const char *why;
+    } rows[] = {
+        { 3, 1, true, "a single node has stopped" },
+        { 5, 2, true, "it is a scale-down" },
+        { 4, 2, true, "half of the nodes go on" },
+        { 5, 3, false, "it may be a shutdown" },
+    };
+
+    for (size_t k = 0; k < sizeof rows / sizeof *rows; k++) {
+        unsigned count = (unsigned)rows[k].count, left = count - (unsigned)rows[k].stops;
+
+        cluster_with_disks(rows[k].count, "2", "all", true);
+        replace_late();
+        for (int i = 0; i < NODES; i++) {
+            set(i, "rereplicate_after", "30s");
+        }
+        stop_in_turn(rows[k].count - rows[k].stops, rows[k].count, 0);
+        pass(25 * SEC);
+        cr_expect(eq(uint, places(0), count), "%s", rows[k].why);
+        pass(20 * SEC);
+        cr_expect(eq(uint, places(0), rows[k].are_replaced ? left : count), "%s", rows[k].why);
+        cr_expect(eq(uint, acting(0), left), "%s", rows[k].why);
+        teardown();
+        setup();
+    }
+}
+
+Test(membership_stopped, stopped_nodes_are_replaced_within_seconds_if_locks_are_refused)
+{
+    cluster_with_disks(5, "3", "quorum", true);
+    replace_late();
+    stop_in_turn(0, 2, SEC);
+    cr_expect(places(4) == 5 && refuses_locks(4));
+    pass(9 * SEC);
+    agree(3, 3);
+    cr_expect(not(refuses_locks(4)));
+}
+
+Test(membership_stopped, each_new_node_takes_the_place_of_one_stopped_node)
+{
+    cluster_with_disks(4, "2", "all", true);
+    replace_late();
+    stop_in_turn(2, 4, SEC);
+    agree(4, 2);
+    for (int i = 4; i < 6; i++) {
+        start_with_all_seeds(i);
+        pass(10 * SEC);
+        cr_expect(serving(i), "node %d", i);
+        agree(4, (unsigned)i - 1);
+    }
+}
+
+Test(membership_stopped, new_nodes_take_the_votes_of_the_nodes_that_they_replace)
+{
+    cluster_with_disks(3, "3", "quorum", true);
+    replace_late();
+    for (int i = 0; i < 3; i++) {
+        stop_in_turn(i, i + 1, SEC);
+        start_with_all_seeds(i + 3);
+        pass(10 * SEC);
+        agree(3, 3);
+        cr_expect(eq(int, quorum_status_of(world.node[i + 3].view).keys, QUORUM_STATUS_SERVED));
+    }
+}
+
+/* A drain would leave the last node with the only copies, and its machine may not boot. */
+Test(membership_stopped, stop_that_leaves_too_few_nodes_for_a_quorum_keeps_its_place)
+{
+    cluster_with_disks(3, "3", "quorum", false);
+    replace_late();
+    stop_in_turn(0, 2, 2 * SEC);
+    cr_expect(eq(uint, places(2), 3));
+    stop_in_turn(2, 3, 0);
+    start_with_all_seeds(0);
+    start_with_all_seeds(1);
+    pass(10 * SEC);
+    cr_expect(eq(int, quorum_status_of(world.node[1].view).keys, QUORUM_STATUS_SERVED));
 }
 
 /* Its quorum keys would be refused if it kept its place. */
@@ -139,24 +250,26 @@ Test(membership_stopped, site_that_stops_beside_a_witness_leaves_the_quorum_keys
     cr_expect(eq(int, quorum_status_of(world.node[0].view).keys, QUORUM_STATUS_SERVED));
 }
 
-Test(membership_stopped, node_that_misses_the_start_of_a_full_cluster_is_replaced_late, LONG_ONLY)
+Test(membership_stopped, node_that_misses_the_start_of_a_full_cluster_is_replaced_in_time)
 {
     cluster_with_disks(4, "2", "all", true);
+    replace_late();
     for (int i = 0; i < 4; i++) {
+        set(i, "rereplicate_after", "60s");
         stop(i);
     }
     for (int i = 0; i < 3; i++) {
         start_with_all_seeds(i);
     }
-    pass(3000 * SEC);
+    pass(55 * SEC);
     agree(4, 3);
-    pass(800 * SEC);
+    pass(25 * SEC);
     agree(3, 3);
 }
 
 /* -- the order of the returns ------------------------------------------------------------------ */
 
-Test(membership_stopped, early_node_serves_nothing_until_the_later_ones_are_back)
+Test(membership_stopped, early_node_hides_its_records_until_the_later_ones_are_back)
 {
     static const struct {
         const char *level, *why;
@@ -164,72 +277,81 @@ Test(membership_stopped, early_node_serves_nothing_until_the_later_ones_are_back
 
     for (size_t k = 0; k < sizeof rows / sizeof *rows; k++) {
         cluster_with_disks(3, "2", rows[k].level, false);
+        replace_late();
         stop_in_turn(0, 1, 0);
         stop(1);
         stop(2);
         start_with_all_seeds(0);
-        pass(200 * SEC);
-        cr_expect(not(serving(0)), "%s", rows[k].why);
+        pass(10 * SEC);
+        cr_expect(serves_and_hides(0), "%s", rows[k].why);
+        pass(190 * SEC);
+        cr_expect(serves_and_hides(0) && (k == 0 || refuses_locks(0)), "%s", rows[k].why);
         cr_expect(eq(uint, world.node[0].noted[MEMBERSHIP_BEHIND], 1), "%s", rows[k].why);
         stop_cleanly(0, false);
         start_with_all_seeds(0);
         pass(40 * SEC);
-        cr_expect(not(serving(0)), "it still knows after a restart: %s", rows[k].why);
+        cr_expect(serves_and_hides(0), "it still knows after a restart: %s", rows[k].why);
         start_with_all_seeds(1);
         start_with_all_seeds(2);
         pass(10 * SEC);
-        agree(3, 3);
+        expect_all_back(3);
         teardown();
         setup();
     }
 }
 
 /* Only node 2 has the later values of the keys that it shares with node 0. */
-Test(membership_stopped, early_node_waits_for_the_last_replica_until_that_is_forgotten)
+Test(membership_stopped, early_node_hides_for_the_last_replica_until_that_is_forgotten)
 {
     cluster_with_disks(3, "2", "all", false);
+    replace_late();
     stop_in_turn(0, 1, 0);
     stop(1);
     stop(2);
     start_with_all_seeds(0);
     start_with_all_seeds(1);
     pass(60 * SEC);
-    cr_expect(serving(1) && !serving(0));
+    cr_expect(serving(1) && serves_and_hides(0));
+    cr_expect(eq(u64, world.node[0].view->restored.awaited, id_of(2)));
     forget(0, 2);
     pass(10 * SEC);
     agree(2, 2);
+    cr_expect(not(hides(0)));
+    cr_expect(eq(uint, world.node[0].noted[MEMBERSHIP_LOST_WRITES], 1));
 }
 
-Test(membership_stopped, lone_early_node_serves_once_the_others_are_forgotten)
+Test(membership_stopped, lone_early_node_drops_its_records_once_the_others_are_forgotten)
 {
     for (int drains = 0; drains < 2; drains++) {
         cluster_with_disks(3, "2", drains ? "quorum" : "all", false);
+        replace_late();
         stop_in_turn(0, 3, 0);
         start_with_all_seeds(0);
         pass(40 * SEC);
         forget(0, 1);
         pass(5 * SEC);
-        cr_expect(not(serving(0)), "drains: %d", drains);
+        cr_expect(serves_and_hides(0), "drains: %d", drains);
         forget(0, 2);
         pass(5 * SEC);
-        cr_expect(serving(0), "drains: %d", drains);
+        cr_expect(serving(0) && !hides(0), "drains: %d", drains);
+        cr_expect(eq(uint, world.node[0].noted[MEMBERSHIP_LOST_WRITES], 1), "drains: %d", drains);
         teardown();
         setup();
     }
 }
 
-Test(membership_stopped, early_node_that_is_cut_off_during_its_resync_serves_nothing)
+Test(membership_stopped, early_node_that_is_cut_off_during_its_resync_hides_its_records)
 {
     cluster_with_disks(3, "2", "all", true);
+    replace_late();
     stop_in_turn(0, 1, 0);
     world.node[0].copies_late = true;
     start_with_all_seeds(0);
     pass(SEC);
     partition("abb");
     pass(30 * SEC);
-    cr_expect(not(serving(0)));
+    cr_expect(serves_and_hides(0));
     cr_expect(eq(uint, world.node[0].noted[MEMBERSHIP_BEHIND], 1));
-    cr_expect(membership_is_behind(world.node[0].control));
     partition("");
     world.node[0].copies_late = false;
     pass(30 * SEC);
@@ -237,23 +359,25 @@ Test(membership_stopped, early_node_that_is_cut_off_during_its_resync_serves_not
 }
 
 /* The last stops were in a minority, so the voters' ring still names those nodes as primaries. */
-Test(membership_stopped, nodes_that_start_together_serve_in_the_reverse_order_of_their_stops)
+Test(membership_stopped, nodes_that_start_together_show_records_in_the_reverse_order_of_stops)
 {
     cluster_with_disks(5, "2", "all", true);
+    replace_late();
     stop_in_turn(0, 5, 0);
     for (int i = 0; i < 5; i++) {
         start_with_all_seeds(i);
     }
-    for (usec_t until = world.now + 20 * SEC; !serving(0); pass(MSEC)) {
+    for (usec_t until = world.now + 20 * SEC; !serving(0) || hides(0); pass(MSEC)) {
         cr_assert(lt(i64, world.now, until));
         for (int i = 0; i < 4; i++) {
-            cr_assert(view_is_serving(world.node[i + 1].view) ||
-                          !view_is_serving(world.node[i].view),
-                      "node %d", i);
+            bool has_offered = !cluster_member_hides(&world.node[i + 1].control->self);
+
+            cr_assert(has_offered || hides(i) || !view_is_serving(world.node[i].view), "node %d",
+                      i);
         }
     }
     pass(SEC);
-    agree(5, 5);
+    expect_all_back(5);
 }
 
 Test(membership_stopped, early_node_does_not_wait_for_one_that_has_lost_its_files)
@@ -297,7 +421,7 @@ Test(membership_stopped, early_node_with_one_replica_does_not_wait_for_a_dead_on
     stop(1);
     start_with_all_seeds(0);
     pass(60 * SEC);
-    cr_expect(not(membership_is_behind(world.node[0].control)));
+    cr_expect(not(drops(0)));
     cr_expect(ne(int, membership_phase(world.node[0].control), PHASE_JOINING));
 }
 
@@ -314,7 +438,7 @@ successors_count(void)
     pass(SEC);
     const struct view *v = world.node[0].view;
 
-    for (uint16_t i = 0; v->has_handed_over && i < v->saved->count; i++) {
+    for (uint16_t i = 0; v->restored.has_handed_over && i < v->saved->count; i++) {
         count += v->saved->node[i].serving;
     }
     return count;
@@ -332,7 +456,8 @@ Test(membership_stopped, node_knows_its_successors_until_it_has_compared_its_rec
         world.node[0].copies_late = false;
         pass(5 * SEC);
         agree(3, 3);
-        cr_expect(not(world.node[0].view->has_handed_over || world.node[0].view->has_drained));
+        cr_expect(
+            not(world.node[0].view->restored.has_handed_over || world.node[0].view->has_drained));
         teardown();
         setup();
     }
@@ -404,7 +529,12 @@ Test(membership_stopped, node_with_one_replica_keeps_the_keys_of_a_dead_successo
             pass(5 * SEC);
         }
         cr_expect(zero(uint, successors_count()));
-        cr_expect(eq(int, world.node[0].view->lacks_later_writes, loses));
+        cr_expect(hides(0) && !drops(0), "node 3 may have been back meanwhile");
+        world.node[0].copies_late = false;
+        start_with_all_seeds(3);
+        pass(10 * SEC);
+        cr_expect(not(hides(0)));
+        cr_expect(eq(uint, world.node[0].noted[MEMBERSHIP_LOST_WRITES], (unsigned)loses));
         teardown();
         setup();
     }
@@ -412,19 +542,24 @@ Test(membership_stopped, node_with_one_replica_keeps_the_keys_of_a_dead_successo
 
 /* -- fallbacks --------------------------------------------------------------------------------- */
 
-/* Starts nodes 3 to 1, and returns whether node 1 is to drop the records that it alone has. */
+/* Starts nodes 3 to 1, and returns whether node 1 drops the records that it alone has. */
 static bool
-second_node_drops_its_records(void)
+second_node_drops_its_records(bool has_handed_over)
 {
     world.node[1].copies_late = true;
     for (int i = 3; i > 0; i--) {
         start_with_all_seeds(i);
     }
     pass(20 * SEC);
-    cr_assert(eq(int, membership_phase(world.node[1].control), PHASE_SYNCING));
-    cr_expect(eq(uint, world.node[1].noted[MEMBERSHIP_LOST_WRITES],
-                 world.node[1].view->lacks_later_writes));
-    return world.node[1].view->lacks_later_writes;
+    bool has_doubts = hides(1) || drops(1);
+
+    cr_assert(world.node[1].view->restored.is_open || world.node[1].noted[MEMBERSHIP_LOST_WRITES]);
+    cr_expect(eq(int, world.node[1].view->restored.has_handed_over, has_handed_over));
+    world.node[1].copies_late = false;
+    pass(20 * SEC);
+    cr_expect(serving(1) && !hides(1));
+    cr_expect(has_doubts || world.node[1].noted[MEMBERSHIP_LOST_WRITES] == 0, "it has shown them");
+    return world.node[1].noted[MEMBERSHIP_LOST_WRITES] == 1;
 }
 
 Test(membership_stopped, early_node_drops_its_records_only_if_a_later_node_has_lost_its_files)
@@ -443,6 +578,7 @@ Test(membership_stopped, early_node_drops_its_records_only_if_a_later_node_has_l
 
     for (size_t k = 0; k < sizeof rows / sizeof *rows; k++) {
         cluster_with_disks(4, "2", "all", true);
+        replace_late();
         stop_in_turn(0, 4, 0);
         world.node[rows[k].loses].facts.len = world.node[rows[k].loses].votes.len = 0;
         for (int round = 0; round < rows[k].rounds; round++) {
@@ -451,7 +587,7 @@ Test(membership_stopped, early_node_drops_its_records_only_if_a_later_node_has_l
             pass(100 * SEC);
             stop_in_turn(2, 4, 0);
         }
-        cr_expect(eq(int, second_node_drops_its_records(), rows[k].drops), "%s", rows[k].why);
+        cr_expect(eq(int, second_node_drops_its_records(true), rows[k].drops), "%s", rows[k].why);
         teardown();
         setup();
     }
@@ -471,8 +607,7 @@ Test(membership_stopped, early_node_drops_its_records_without_a_complete_handove
     }
     world.node[3].facts.len = world.node[3].votes.len = 0;
     start_with_all_seeds(0);
-    cr_expect(second_node_drops_its_records());
-    cr_expect(not(world.node[1].view->has_handed_over));
+    cr_expect(second_node_drops_its_records(false));
 }
 
 /* Node 4 serves only after the stop of node 1. Its loss costs the writes of the other fallbacks. */
@@ -490,25 +625,26 @@ Test(membership_stopped, early_node_drops_its_records_if_a_later_node_has_droppe
     stop_in_turn(2, 5, 0);
     world.node[4].facts.len = world.node[4].votes.len = 0;
     start_with_all_seeds(4);
-    cr_expect(second_node_drops_its_records());
+    cr_expect(second_node_drops_its_records(false));
 }
 
 /* Node 2 shares no key with the first two, as many nodes of a large cluster do. */
-Test(membership_stopped, early_node_waits_for_every_node_that_may_have_been_a_fallback)
+Test(membership_stopped, early_node_hides_for_every_node_that_may_have_been_a_fallback)
 {
     for (int i = 0; i < 6; i++) {
         set(i, "weight", i == 2 ? "1" : i < 2 ? "100" : "1000");
     }
     cluster_with_disks(6, "2", "all", true);
+    replace_late();
     stop_in_turn(0, 6, 0);
     for (int i = 5; i > 0; i -= i == 3 ? 2 : 1) {
         start_with_all_seeds(i);
     }
     pass(100 * SEC);
-    cr_expect(serving(3) && membership_is_behind(world.node[1].control));
+    cr_expect(serving(3) && serves_and_hides(1));
     start_with_all_seeds(2);
     pass(10 * SEC);
-    cr_expect(serving(1));
+    cr_expect(serving(1) && !hides(1) && world.node[1].noted[MEMBERSHIP_LOST_WRITES] == 0);
 }
 
 Test(membership_stopped, early_node_drops_its_records_for_a_damaged_log_but_not_for_a_flash_file)
@@ -525,7 +661,7 @@ Test(membership_stopped, early_node_drops_its_records_for_a_damaged_log_but_not_
         start_with_all_seeds(2);
         start_with_all_seeds(1);
         pass(20 * SEC);
-        cr_expect(eq(int, world.node[1].view->lacks_later_writes, is_log));
+        cr_expect(eq(int, drops(1), is_log));
         teardown();
         setup();
     }
@@ -534,6 +670,7 @@ Test(membership_stopped, early_node_drops_its_records_for_a_damaged_log_but_not_
 Test(membership_stopped, fallback_that_finds_room_keeps_its_place_like_the_nodes_before_it)
 {
     cluster_with_disks(5, "2", "all", false);
+    replace_late();
     world.node[0].was_full = world.node[1].was_full = true;
     pass(10 * SEC);
     stop_in_turn(0, 2, 0);
@@ -543,19 +680,20 @@ Test(membership_stopped, fallback_that_finds_room_keeps_its_place_like_the_nodes
     cr_expect(eq(uint, places(4), 5));
 }
 
-Test(membership_stopped, early_node_waits_for_a_fallback_that_has_crashed_until_it_is_forgotten)
+Test(membership_stopped, early_node_hides_for_a_fallback_that_has_crashed_until_it_is_forgotten)
 {
     for (int forgets = 0; forgets < 2; forgets++) {
         cluster_with_disks(6, "2", "all", true);
+        replace_late();
         stop_in_turn(0, 2, 0);
         stop(2);
         pass(3 * SEC);
         start_with_all_seeds(1);
         pass(2 * SEC);
-        cr_assert(membership_is_behind(world.node[1].control));
+        cr_assert(hides(1));
         forgets ? forget(1, 2) : start_with_all_seeds(2);
         pass(10 * SEC);
-        cr_expect(serving(1));
+        cr_expect(serving(1) && !hides(1));
         teardown();
         setup();
     }
@@ -569,7 +707,7 @@ Test(membership_stopped, node_that_served_to_its_end_keeps_its_records_under_ano
     cr_assert(buf_add(&world.node[2].facts, world.node[0].facts.ptr, world.node[0].facts.len));
     start_with_all_seeds(2);
     pass(SEC);
-    cr_expect(not(world.node[2].view->lacks_later_writes));
+    cr_expect(not(drops(2)));
 }
 
 /* -- lost files -------------------------------------------------------------------------------- */
@@ -584,17 +722,18 @@ start_empty_and_alone(int i)
     cr_assert(serving(i), "it has founded a cluster");
 }
 
-Test(membership_stopped, empty_node_that_starts_first_joins_the_saved_ring_and_waits_with_it)
+Test(membership_stopped, empty_node_that_starts_first_joins_the_saved_ring_and_grants_no_lock)
 {
     cluster_with_disks(3, "3", "quorum", true);
     uint64_t cluster_id = world.node[0].view->quorum.ring.cluster;
 
+    replace_late();
     stop_in_turn(0, 3, 0);
     start_empty_and_alone(0);
     start_with_all_seeds(1);
     pass(200 * SEC);
-    cr_expect(not(serving(0) || serving(1)), "only node 2 has the latest locks");
-    cr_expect(membership_is_behind(world.node[0].control));
+    cr_expect(serves_and_hides(1));
+    cr_expect(refuses_locks(0) && refuses_locks(1), "only node 2 has the latest locks");
     start_with_all_seeds(2);
     pass(20 * SEC);
     agree(3, 3);
@@ -602,7 +741,7 @@ Test(membership_stopped, empty_node_that_starts_first_joins_the_saved_ring_and_w
 }
 
 /* Node 0 is the only seed, so it cannot tell its empty start from that of a new cluster. */
-Test(membership_stopped, empty_sole_seed_joins_the_saved_ring_and_waits_with_it)
+Test(membership_stopped, empty_sole_seed_joins_the_saved_ring_whose_nodes_hide_their_records)
 {
     static const struct {
         const char *level, *why;
@@ -617,6 +756,7 @@ Test(membership_stopped, empty_sole_seed_joins_the_saved_ring_and_waits_with_it)
         cluster_with_disks(4, "2", rows[k].level, true);
         uint64_t cluster_id = world.node[0].view->quorum.ring.cluster;
 
+        replace_late();
         stop_cleanly(rows[k].first, false);
         stop_cleanly(1 - rows[k].first, false);
         stop_in_turn(2, 4, 0);
@@ -625,8 +765,12 @@ Test(membership_stopped, empty_sole_seed_joins_the_saved_ring_and_waits_with_it)
             start(i);
             seeds(i, 0, 1);
             pass(i < 3 ? 40 * SEC : 10 * SEC);
-            cr_expect(eq(int, serving(0), i == 0 || i == 3), "%d: %s", i, rows[k].why);
-            cr_expect(eq(int, serving(i), i == 0 || i == 3), "%d: %s", i, rows[k].why);
+            bool awaits = i == 1 || i == 2;
+
+            cr_expect(serving(0) || serving(i), "%d: %s", i, rows[k].why);
+            cr_expect(eq(int, hides(i), awaits), "%d: %s", i, rows[k].why);
+            cr_expect(k == 0 || !awaits || (refuses_locks(0) && refuses_locks(i)), "%d: %s", i,
+                      rows[k].why);
         }
         agree(4, 4);
         cr_expect(eq(u64, world.node[0].view->quorum.ring.cluster, cluster_id), "%s", rows[k].why);
@@ -641,6 +785,7 @@ Test(membership_stopped, two_empty_nodes_that_have_met_join_the_saved_ring_only_
         cluster_with_disks(4, "2", "all", true);
         uint64_t cluster_id = world.node[0].view->quorum.ring.cluster;
 
+        replace_late();
         stop_in_turn(0, 4, 0);
         for (int i = 0; i < 3; i++) {
             if (i < 2) {
@@ -650,8 +795,9 @@ Test(membership_stopped, two_empty_nodes_that_have_met_join_the_saved_ring_only_
             seeds(i, 0, 1);
             pass(i == 1 && is_old ? 1000 * SEC : 20 * SEC);
         }
-        cr_expect(eq(int, serving(0), is_old));
-        cr_expect(eq(int, serving(2), is_old));
+        cr_expect(serving(0) && serving(2));
+        cr_expect(is_old || hides(2));
+        cr_expect(eq(int, world.node[0].view->quorum.ring.cluster != cluster_id, is_old));
         start(3);
         seeds(3, 0, 1);
         pass(10 * SEC);
@@ -667,6 +813,7 @@ Test(membership_stopped, isolated_nodes_join_the_saved_ring_however_long_they_ha
     cluster_with_disks(5, "3", "all", false);
     uint64_t cluster_id = world.node[0].view->quorum.ring.cluster;
 
+    replace_late();
     stop_in_turn(0, 5, 0);
     for (int i = 0; i < 2; i++) {
         world.node[i].facts.len = world.node[i].votes.len = 0;
@@ -677,7 +824,8 @@ Test(membership_stopped, isolated_nodes_join_the_saved_ring_however_long_they_ha
     cr_assert(serving(0) && serving(1));
     start_with_all_seeds(2);
     pass(20 * SEC);
-    cr_expect(not(serving(0) || serving(1) || serving(2)));
+    cr_expect(serving(0) && hides(2) && !drops(2));
+    cr_expect(eq(u64, world.node[0].view->quorum.ring.cluster, cluster_id));
     start_with_all_seeds(3);
     start_with_all_seeds(4);
     pass(20 * SEC);
@@ -718,10 +866,11 @@ Test(membership_stopped, node_with_files_of_another_cluster_that_starts_first_jo
     }
 }
 
-Test(membership_stopped, nodes_that_stopped_together_wait_for_all_and_no_longer_beside_an_empty_one)
+Test(membership_stopped, nodes_that_stopped_together_hide_for_all_and_no_longer_beside_an_empty_one)
 {
     for (int empty = 0; empty < 4; empty += 3) { /* the seed, and another node */
         cluster_with_disks(4, "2", "all", false);
+        replace_late();
         for (int i = 0; i < 4; i++) {
             stop(i);
         }
@@ -730,8 +879,8 @@ Test(membership_stopped, nodes_that_stopped_together_wait_for_all_and_no_longer_
             start((empty + k) % 4);
             seeds((empty + k) % 4, 0, 1);
             pass(5 * SEC);
-            cr_expect(eq(int, world.node[1].control &&serving(1), k == 3), "%d nodes, from node %d",
-                      k + 1, empty);
+            cr_expect(world.node[1].control == NULL || (serving(1) && hides(1) == (k < 3)),
+                      "%d nodes, from node %d", k + 1, empty);
         }
         agree(4, 4);
         teardown();
@@ -830,9 +979,10 @@ Test(membership_stopped, last_node_goes_on_serving_when_the_voters_replace_its_d
 
 /* Its last ring was a draft, so the voters' ring, which it uses meanwhile, names it as a primary.
  */
-Test(membership_stopped, nodes_still_wait_after_they_are_stopped_while_they_wait)
+Test(membership_stopped, hidden_records_stay_hidden_through_further_restarts)
 {
     cluster_with_disks(4, "3", "quorum", true);
+    replace_late();
     stop_in_turn(0, 4, 0);
     for (int round = 0; round < 3; round++) {
         for (int i = 0; i < 3; i++) {
@@ -843,6 +993,32 @@ Test(membership_stopped, nodes_still_wait_after_they_are_stopped_while_they_wait
             pass(3 * SEC);
         }
         pass(40 * SEC);
-        cr_assert(not(serving(0) || serving(1) || serving(2)), "round %d", round);
+        for (int i = 0; i < 3; i++) {
+            cr_assert(serves_and_hides(i), "round %d, node %d", round, i);
+        }
     }
+    start_with_all_seeds(3);
+    pass(20 * SEC);
+    expect_all_back(4);
+}
+
+/* The two have served to the end of their second runs, so only their files name the third node. */
+Test(membership_stopped, hidden_records_stay_hidden_after_a_power_cut)
+{
+    cluster_with_disks(3, "2", "all", true);
+    replace_late();
+    stop_in_turn(0, 3, 0);
+    for (int round = 0; round < 3; round++) {
+        start_with_all_seeds(0);
+        start_with_all_seeds(1);
+        pass(60 * SEC);
+        cr_assert(serves_and_hides(0) && serves_and_hides(1), "round %d", round);
+        stop(0);
+        stop(1);
+    }
+    for (int i = 0; i < 3; i++) {
+        start_with_all_seeds(i);
+    }
+    pass(20 * SEC);
+    expect_all_back(3);
 }

@@ -104,7 +104,7 @@ Test(membership_superseded, dead_member_counts_until_the_cluster_has_its_former_
     } row[] = {
         { "k4 w-", 1, 0, "no node has come" },
         { "k4 w- +5", 0, 1, "a node has come after the re-replication" },
-        { "k4 +5", 1, 0, "it is still in the ring" },
+        { "k4 +5", 0, 1, "a new node takes its place at once" },
         { "k4 +5 w-", 0, 1, "a node has come before the re-replication" },
         { "K4 +5 w-", 0, 1, "a node has come before the death was known" },
         { "+5 k4 w-", 1, 0, "the cluster was still forming" },

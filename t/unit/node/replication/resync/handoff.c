@@ -6,7 +6,9 @@
 #include "frames.h"
 #include "mesh.h"
 #include "node/replication/resync/handoff.h"
+#include "node/replication/resync/ownership.h"
 #include "node/replication/resync/removal_sync.h"
+#include "node/replication/resync/restored.h"
 #include "store/store.h"
 #include "store/store_replication.h"
 #include <criterion/criterion.h>
@@ -851,4 +853,254 @@ Test(handoff, key_without_a_serving_owner_is_offered_before_the_resync)
         pass(5 * MSEC);
     }
     cr_expect_eq(visible(OTHER), version(150));
+}
+
+/* -- hidden records ---------------------------------------------------------------------------- */
+
+static struct view *saved_ring;
+
+static void
+begin_hiding(void)
+{
+    level = "write_level=all";
+    begin();
+}
+
+static void
+end_hiding(void)
+{
+    end();
+    view_free(saved_ring);
+}
+
+TestSuite(handoff_hidden, .init = begin_hiding, .fini = end_hiding);
+
+/* Node i has restored a value of second 150, and the nodes of its last run have restarted. */
+static void
+restore(unsigned i)
+{
+    saved_ring = view_copy(m.node[i].worker->view, 0);
+    for (struct view_node *was = saved_ring->node; was < saved_ring->node + NODES; was++) {
+        was->info.nonce++;
+    }
+    m.saved[i] = saved_ring;
+    m.node[i].node->restored_until = version(150);
+}
+
+static void
+restore_hidden(unsigned i)
+{
+    restore(i);
+    m.hides[i] = true;
+    mesh_settle(&m);
+    put_unverified(i, 150, 9);
+}
+
+static void
+reveal(unsigned i)
+{
+    m.hides[i] = false;
+    mesh_settle(&m);
+    pass(2 * SEC);
+}
+
+/* Sends a command through node i. The format has one %s, for the key. */
+#define EXPECT_REPLY(i, format, reply)                                                             \
+    do {                                                                                           \
+        char line[100];                                                                            \
+                                                                                                   \
+        snprintf(line, sizeof line, format, name);                                                 \
+        cr_expect(client_gets(i, line, reply), "%s", line);                                        \
+    } while (0)
+
+static bool
+client_gets(unsigned i, const char *line, const char *reply)
+{
+    struct drive d;
+
+    mesh_client(&m, i, &d);
+    mesh_say(&m, &d, line, strlen(line), DRIVE_ALL);
+    pass(50 * MSEC);
+    bool is_equal = d.got.len == strlen(reply) && memcmp(d.got.ptr, reply, d.got.len) == 0;
+
+    drive_fini(&d);
+    return is_equal;
+}
+
+Test(handoff_hidden, record_of_the_primary_misses_until_its_worth_changes)
+{
+    restore_hidden(PRIMARY);
+    EXPECT_REPLY(PRIMARY, "get %s\r\n", "END\r\n");
+    pass(5 * SEC);
+    EXPECT_REPLY(OTHER, "get %s\r\n", "END\r\n");
+    cr_expect(visible(REPLICA) == 0 && unverified(PRIMARY) == 1);
+    cr_expect(m.node[PRIMARY].node->all_hidden, "a stop need not wait for its offer");
+    reveal(PRIMARY);
+    cr_expect(settled_on(150));
+    cr_expect_eq(client_reads(OTHER), 9);
+}
+
+Test(handoff_hidden, record_of_a_replica_is_not_offered_until_its_worth_changes)
+{
+    restore_hidden(REPLICA);
+    pass(5 * SEC);
+    cr_expect_eq(drive_metric(&m.node[REPLICA], M_OFFERS_SENT), 0);
+    cr_expect(visible(PRIMARY) == 0 && unverified(REPLICA) == 1);
+    reveal(REPLICA);
+    cr_expect(settled_on(150));
+}
+
+Test(handoff_hidden, record_is_dropped_once_the_later_node_is_given_up)
+{
+    restore_hidden(PRIMARY);
+    pass(SEC);
+    m.lacks_later_writes = true;
+    reveal(PRIMARY);
+    cr_expect(settled_on(0));
+}
+
+Test(handoff_hidden, write_replaces_the_record_for_good)
+{
+    restore_hidden(PRIMARY);
+    EXPECT_REPLY(OTHER, "add %s 0 0 3\r\nvvv\r\n", "STORED\r\n");
+    cr_expect_eq(client_reads(OTHER), 3);
+    reveal(PRIMARY);
+    cr_expect_eq(client_reads(OTHER), 3);
+    cr_expect(visible(REPLICA) == visible(PRIMARY) && unverified(PRIMARY) == 0);
+}
+
+Test(handoff_hidden, delete_that_misses_ends_the_record)
+{
+    restore_hidden(PRIMARY);
+    EXPECT_REPLY(OTHER, "delete %s\r\n", "NOT_FOUND\r\n");
+    reveal(PRIMARY);
+    cr_expect(settled_on(0));
+}
+
+Test(handoff_hidden, equal_offer_confirms_the_record)
+{
+    restore_hidden(PRIMARY);
+    put_unverified(REPLICA, 150, 9);
+    pass(SEC);
+    cr_expect(settled_on(150));
+    cr_expect_eq(drive_metric(&m.node[PRIMARY], M_OFFERS_TAKEN), 0, "the value is not sent");
+}
+
+Test(handoff_hidden, older_offer_neither_confirms_nor_replaces_the_record)
+{
+    restore_hidden(PRIMARY);
+    put_unverified(REPLICA, 140, 5);
+    pass(SEC);
+    cr_expect_eq(client_reads(OTHER), 0);
+    reveal(PRIMARY);
+    cr_expect(settled_on(150));
+}
+
+static void
+primary_fill(void)
+{
+    static char value[4000];
+    struct store_ctx *ctx = m.node[PRIMARY].worker->ctx;
+    char filler[32];
+
+    for (unsigned n = 0; !store_has_been_full(m.node[PRIMARY].node->store); n++) {
+        struct store_record r = {
+            .key = slice_of(filler, (size_t)snprintf(filler, sizeof filler, "filler%u", n)),
+            .value = slice_of(value, sizeof value),
+            .version = version(10) + n,
+        };
+
+        cr_assert_lt(n, 100000);
+        (void)store_merge(ctx, &r);
+    }
+    store_flush_below(ctx, 0, version(20));
+}
+
+/* Otherwise such a miss removes the copies of a key that the primary may have evicted. */
+Test(handoff_hidden, record_survives_a_touch_that_misses_in_a_full_store)
+{
+    primary_fill();
+    restore_hidden(REPLICA);
+    EXPECT_REPLY(OTHER, "gat 100 %s\r\n", "END\r\n");
+    reveal(REPLICA);
+    cr_expect_eq(client_reads(OTHER), 9);
+}
+
+/* Makes the next sweep of the replica mark all its copies. */
+static void
+replica_compares(void)
+{
+    m.compares[REPLICA] = true;
+    mesh_view(&m, REPLICA, all);
+    m.compares[REPLICA] = false;
+}
+
+Test(handoff_hidden, confirmed_record_is_not_hidden_by_a_later_comparison)
+{
+    struct worker *w = m.node[REPLICA].worker;
+    struct ownership_cursor walk = { 0 };
+    struct store_record r = { .key = key, .version = version(150) };
+
+    restore(REPLICA);
+    m.hides[REPLICA] = true;
+    put(REPLICA, 150, 9);
+    for (unsigned round = 0; round < 2; round++) {
+        replica_compares();
+        while (ownership_cleanup(w->node, w->view, w->ctx, &walk, 1000)) {
+        }
+        cr_assert_eq(unverified(REPLICA), 1);
+        cr_expect_eq(restored_worth(w->node, w->view, &r), round ? START_TO_VERIFY : START_HIDDEN);
+        cr_assert(store_revive(w->ctx, key, hash, UINT64_MAX)); /* as after a verdict */
+    }
+}
+
+/* -- a stop that keeps its place --------------------------------------------------------------- */
+
+/* The replica is down, and the primary stops with the only copy. */
+static void
+primary_parts(void)
+{
+    m.dead[REPLICA] = m.stops[PRIMARY] = m.parts[PRIMARY] = true;
+    m.place[REPLICA] = m.place[PRIMARY] = RING_SYNCING;
+    mesh_settle(&m);
+}
+
+Test(handoff, parting_node_gives_the_fallback_only_keys_above_level_one)
+{
+    for (unsigned is_all = 0; is_all <= 1; is_all++) {
+        begin_at(is_all ? "write_level=all" : "write_level=one");
+        put(PRIMARY, 150, 9);
+        primary_parts();
+        pass(SEC);
+        cr_expect_eq(visible(OTHER), is_all ? version(150) : 0);
+        cr_expect_eq(visible(PRIMARY), version(150), "it keeps the record for its return");
+        cr_expect_eq(m.node[PRIMARY].node->parted, m.node[PRIMARY].worker->view->ring_number);
+    }
+}
+
+Test(handoff_hidden, parting_node_keeps_a_hidden_record_to_itself)
+{
+    restore_hidden(PRIMARY);
+    primary_parts();
+    pass(SEC);
+    cr_expect(visible(OTHER) == 0 && unverified(PRIMARY) == 1);
+}
+
+Test(handoff, fallback_holds_a_read_until_the_parting_node_has_brought_the_key)
+{
+    char line[100];
+    struct drive d;
+
+    begin_at("write_level=all");
+    put(PRIMARY, 150, 9);
+    m.held[PRIMARY][OTHER] = true;
+    primary_parts();
+    mesh_client(&m, OTHER, &d);
+    mesh_say(&m, &d, line, (size_t)snprintf(line, sizeof line, "mg %s\r\n", name), DRIVE_ALL);
+    pass(100 * MSEC);
+    cr_expect_eq(d.got.len, 0);
+    m.held[PRIMARY][OTHER] = false;
+    pass(SEC);
+    cr_expect(d.got.len == 4 && memcmp(d.got.ptr, "HD\r\n", 4) == 0);
+    drive_fini(&d);
 }
