@@ -74,7 +74,7 @@ struct view_stand_in {
     usec_t   since;
 };
 
-/* What the unverified records of this node's files are worth: node/replication/resync/restored.h. */
+/* What the unverified records of its files are worth: node/replication/resync/restored.h. */
 struct view_restored {
     enum start_worth worth[START_TIERS][START_LEVELS];
     uint64_t earlier_until; /* the highest version of START_EARLIER */

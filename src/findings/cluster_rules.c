@@ -416,6 +416,7 @@ cluster_rules_apply(struct finding_list *l, struct slice cluster)
     /* After a full stop, the seeds may be the members that have yet to start. */
     finding_list_add_if(l, FINDING_seeds_stale,
                         stat_rows_says(s.head, "seeds", "stale") &&
+                            !stat_rows_says(s.head, "phase", "joining") &&
                             !(s.away > 0 && stat_rows_says(s.head, "isolated", "yes")));
     finding_list_add_if(l, FINDING_seeds_unresolved, stat_rows_says(s.head, "seeds", "unresolved"));
     if (is_gateway) {

@@ -277,6 +277,15 @@ any_node_joins(const struct membership *c)
     return false;
 }
 
+static usec_t
+absent_since(struct membership *c, const struct ring_entry *op, usec_t now)
+{
+    bool is_placed = op->kind == RING_ENTRY_MEMBER && op->state != RING_JOINING;
+
+    return is_placed && op->node != c->self.id ? membership_gone_since(c, op->node, now)
+                                               : INT64_MAX;
+}
+
 /* So that new nodes can join a minority, gives up those that it has missed for remove_dead_after.
  * With quorum keys it must not: those nodes may be granting locks behind a partition. */
 static void
@@ -288,13 +297,17 @@ minority_step(struct membership *c, usec_t now)
         c->life->stage != STOP_NONE || c->self.phase != PHASE_UP || !any_node_joins(c)) {
         return;
     }
+    /* All at once: with a majority, the others would count as primaries until their failover. */
     for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
-        usec_t since = op->kind == RING_ENTRY_MEMBER && op->node != c->self.id
-                           ? membership_gone_since(c, op->node, now)
-                           : INT64_MAX;
+        usec_t since = absent_since(c, op, now);
 
         if (since != INT64_MAX &&
-            membership_is_due(c, since + after + restart_time(c, op->node), now)) {
+            !membership_is_due(c, since + after + restart_time(c, op->node), now)) {
+            return;
+        }
+    }
+    for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
+        if (absent_since(c, op, now) != INT64_MAX) {
             (void)membership_list_put(c, given_up_get(c), op->node);
         }
     }

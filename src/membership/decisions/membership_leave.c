@@ -189,9 +189,9 @@ entry_can_go(const struct membership *c)
 
     for (uint16_t i = 0; v->replicas > 1 && !v->minority && i < v->count; i++) {
         if (node_stays(c, &v->node[i])) {
-            /* The ring could not go on without the last copies of quorum keys. */
+            /* The ring could not go on without the last copies of quorum keys, or without votes. */
             bool is_needed = v->quorum.is_used && !v->orphans && membership_stopped_most_go_on(c) &&
-                             has_last_copies(c);
+                             (has_last_copies(c) || !membership_majority_remains(c));
 
             return c->self.weight > 0
                        ? is_needed || !membership_stopped_stays(c, c->self.id, false)

@@ -127,7 +127,7 @@ takeover_step(struct membership *c, const struct ring_entry *own, usec_t now)
         /* One more barrier: a node that confirms it has replicated all earlier writes. */
         membership_request_own(c, CHANGE_CATCH_UP, (enum ring_state)own->state, now);
     } else if (is_urgent ||
-               (!membership_quorum_delays_takeover(c, now) && !membership_group_take_over(c, now))) {
+               !(membership_quorum_delays_takeover(c, now) || membership_group_take_over(c, now))) {
         membership_request_own(c, CHANGE_TAKE_OVER, RING_UP, now);
     }
 }

@@ -5,6 +5,7 @@
 #include "membership/knowledge/membership_ring.h"
 #include "membership/knowledge/membership_rival.h"
 #include "membership/knowledge/membership_saved.h"
+#include "membership/knowledge/membership_start.h"
 #include "proto/gossip_codec.h"
 #include <string.h>
 
@@ -344,7 +345,7 @@ membership_identity_admits_state(struct membership *c, const struct membership_c
         return false;
     }
     if (!is_other && (calls ? !s.origin.refused : caller_belongs(c, h, &s))) {
-        membership_rival_on_claim(c, sender_claim(&s, now));
+        membership_start_on_claim(c, sender_claim(&s, now));
         return true;
     }
     if (is_other || is_final) {

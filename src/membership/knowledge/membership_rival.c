@@ -90,14 +90,6 @@ membership_rival_claim(const struct membership *c)
 }
 
 void
-membership_rival_on_claim(struct membership *c, struct start_claim claim)
-{
-    if (c->start->claim.cluster == 0 && !c->start->is_confirmed) {
-        c->start->claim = claim;
-    }
-}
-
-void
 membership_rival_step(struct membership *c)
 {
     const struct consensus_status *s = consensus_status(c->consensus);
@@ -109,8 +101,7 @@ membership_rival_step(struct membership *c)
         membership_start_on_majority(c);
     }
     if (!c->start->is_confirmed && !may_be_premature && most_have_entered(c, s->entries, c->ops)) {
-        c->start->is_confirmed = true;
-        c->start->claim = (struct start_claim){ .cluster = 0 };
+        membership_start_on_confirmed(c);
     }
 }
 

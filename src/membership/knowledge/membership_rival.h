@@ -20,7 +20,5 @@ enum start_worth membership_rival_worth(const struct membership *c, const struct
 
 /* Returns the claim that this node makes in its states. */
 struct start_claim membership_rival_claim(const struct membership *c);
-/* A node without a claim adopts that of an admitted node, so that it never links two sides. */
-void membership_rival_on_claim(struct membership *c, struct start_claim claim);
 /* Notes whether this node's cluster has its majority, which ends the claim. Needs a ring. */
 void membership_rival_step(struct membership *c);

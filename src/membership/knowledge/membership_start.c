@@ -89,6 +89,21 @@ membership_start_on_foreign_files(struct membership *c)
     c->start->is_foreign = true;
 }
 
+void
+membership_start_on_claim(struct membership *c, struct start_claim claim)
+{
+    if (c->start->claim.cluster == 0 && !c->start->is_confirmed) {
+        c->start->claim = claim;
+    }
+}
+
+void
+membership_start_on_confirmed(struct membership *c)
+{
+    c->start->is_confirmed = true;
+    c->start->claim = (struct start_claim){ .cluster = 0 };
+}
+
 bool
 membership_is_locked_out(const struct membership *c)
 {
@@ -280,9 +295,9 @@ membership_start_take_worth(struct membership *c, const struct start_answer *a)
 }
 
 void
-membership_start_on_round(struct membership *c, bool has_none)
+membership_start_on_round(struct membership *c)
 {
-    if (!c->start->is_judged && (has_none || !hides_above_one(c->start)) &&
+    if (!c->start->is_judged && !hides_above_one(c->start) &&
         memcmp(c->view->restored.worth, c->start->worth, sizeof c->start->worth) == 0) {
         hiding_end(c);
     }

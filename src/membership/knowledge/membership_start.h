@@ -53,12 +53,15 @@ void membership_start_on_action(struct membership *c, enum start_action action, 
 /* A node has rejected this one's keys or certificate. */
 void membership_start_on_refusal(struct membership *c);
 void membership_start_on_majority(struct membership *c);
+/* A node without a claim adopts that of an admitted node, so that it never links two sides. */
+void membership_start_on_claim(struct membership *c, struct start_claim claim);
+/* Most nodes of its ring have entered it, so no other cluster disputes it. */
+void membership_start_on_confirmed(struct membership *c);
 void membership_start_on_foreign_files(struct membership *c);
 /* Adopts the worth of an answer. Returns true if that reveals records above level one. */
 bool membership_start_take_worth(struct membership *c, const struct start_answer *a);
-/* The workers have offered or dropped the records above level one that c->view does not hide.
- * has_none: no restored record is left at all. */
-void membership_start_on_round(struct membership *c, bool has_none);
+/* The workers have offered or dropped the records above level one that c->view does not hide. */
+void membership_start_on_round(struct membership *c);
 
 /* True until no restored record needs a decision any more. */
 static inline bool

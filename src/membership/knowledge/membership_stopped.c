@@ -13,6 +13,7 @@
 
 #define FILL_MAX     0.8                   /* of a limit: the nodes' shares are not equal */
 #define SERIES_PAUSE (5 * USEC_PER_SEC)    /* then refused locks count more than a shutdown */
+#define FRESH_GAP    (2 * USEC_PER_SEC)    /* nodes that first start within it are equally old */
 #define SERIES_GAP   (3600 * USEC_PER_SEC) /* a stop this long ago is not of the same shutdown */
 
 /* Returns by which factor the nodes that keep running would fill up with all keys. */
@@ -62,7 +63,8 @@ reserves_have_room(const struct membership *c, double growth, bool all_levels)
         struct store_pool_stats p = store_pool_stats(c->node->store, id);
         double size = (double)(p.memory_bytes + p.flash_bytes);
 
-        if ((all_levels || !pools_is_at_one(pools, id)) && p.reserve_bytes > 0 && size * growth > (double)p.reserve_bytes) {
+        if ((all_levels || !pools_is_at_one(pools, id)) && p.reserve_bytes > 0 &&
+            size * growth > (double)p.reserve_bytes) {
             return false;
         }
     }
@@ -97,6 +99,8 @@ others_have_room(const struct membership *c)
 struct census {
     unsigned placed;
     unsigned staying; /* they serve, and have announced no stop */
+    unsigned fresh;   /* those of them that have just been added */
+    unsigned down;
 };
 
 static struct census
@@ -109,8 +113,13 @@ census_take(const struct membership *c)
             n->info.id == c->self.id ? c->deadline->at != 0 : n->info.phase == PHASE_DRAINING;
 
         if (n->in_ring && n->in_next && n->info.weight > 0) {
+            bool stays = n->serving && n->state < MEMBER_DEAD && !stops;
+
             sum.placed++;
-            sum.staying += n->serving && n->state < MEMBER_DEAD && !stops;
+            sum.staying += stays;
+            sum.fresh += stays && n->info.first_run > c->self.first_run + FRESH_GAP &&
+                         c->swim_now - n->live_since < SERIES_GAP;
+            sum.down += n->state >= MEMBER_DEAD;
         }
     }
     return sum;
@@ -180,7 +189,11 @@ membership_stopped_most_go_on(const struct membership *c)
 {
     struct census n = census_take(c);
 
-    return 2 * n.staying > n.placed;
+    /* Half of a shutdown in turn looks the same, but for these two signs. */
+    bool is_meant = n.down == 0 || n.fresh == n.staying;
+
+    return 2 * n.staying > n.placed || (2 * n.staying == n.placed && is_meant &&
+                                        reserves_have_room(c, growth_of(c, c->view), false));
 }
 
 usec_t

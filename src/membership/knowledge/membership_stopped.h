@@ -12,7 +12,8 @@
 /* True if that node, which may be this one, stops or has stopped and must keep its place for now.
  * has_orphans: some keys may be only on nodes that do not serve. */
 bool membership_stopped_stays(const struct membership *c, node_id id, bool has_orphans);
-/* True if most nodes of the ring serve, and have announced no stop. */
+/* True if most nodes of the ring serve, and have announced no stop. Half of them count if
+ * the others stop at once, or are older machines that they replace. */
 bool membership_stopped_most_go_on(const struct membership *c);
 /* Returns when such a node is replaced, or INT64_MAX. regular: the end of rereplicate_after. */
 usec_t membership_stopped_replaced_at(const struct membership *c, usec_t regular);

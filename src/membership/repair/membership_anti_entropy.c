@@ -181,7 +181,7 @@ round_end(struct membership *c, usec_t now)
 
     c->out.view_stale = true;
     if (!s->has_skipped) {
-        membership_start_on_round(c, false);
+        membership_start_on_round(c);
     }
     if (s->part == VIEW_PART_PRIORITY) {
         s->has_priority_at = s->has_priority_at != 0 ? s->has_priority_at : now;
@@ -279,7 +279,7 @@ membership_anti_entropy_step(struct membership *c, bool is_degraded, usec_t now)
         c->out.view_stale = true;
     }
     if (view_is_serving(c->view) && !view_has_past(c->view) && !s->has_offers && !s->misses_some) {
-        membership_start_on_round(c, !s->unverified); /* it has no record left to offer */
+        membership_start_on_round(c); /* it has no record left to offer */
     }
     if (s->had_gap && membership_anti_entropy_is_verified(c)) {
         s->had_gap = false;

@@ -4,6 +4,8 @@
 #include "node/peer/peers.h"
 #include "store/store_replication.h"
 
+#define HANDOVER_WAIT (2 * USEC_PER_SEC) /* after the ring change; then the key misses */
+
 /* A write can be acknowledged without a replica that has ceased to answer. It was then executed at
  * most peer_timeout and this time before that replica's lease ended. */
 #define ACK_DELAY (3 * USEC_PER_SEC)
@@ -197,4 +199,24 @@ quorum_write_check(const struct worker *w, const struct quorum_write *write)
         return QUORUM_SERVE;
     }
     return q->lacks_lease || q->is_overdue ? QUORUM_REFUSE : QUORUM_WAIT;
+}
+
+bool
+quorum_awaits_handover(const struct worker *w, const struct command *c)
+{
+    const struct view *v = w->view;
+    bool is_parting = false;
+
+    if (c->op == OP_SET || !w->peers || w->now - w->peers->ring_since >= HANDOVER_WAIT ||
+        worker_level_of(w, c->key) != WRITE_LEVEL_ALL ||
+        view_has_serving_owner(v, ring_position(v->ring, c->key, c->hash))) {
+        return false;
+    }
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        /* When a stopped node is replaced, the fallback passes the keys on. */
+        is_parting |= n->state == MEMBER_LEFT ? n->place == RING_REPLACED
+                                              : n->state == MEMBER_ALIVE && !n->serving &&
+                                                    n->info.phase == PHASE_DRAINING;
+    }
+    return is_parting && store_presence_of(w->ctx, c->hash) == STORE_NO_RECORD;
 }

@@ -9,7 +9,6 @@
  */
 #pragma once
 #include "node/core/worker.h"
-#include "node/replication/resync/parting.h"
 #include "types/command.h"
 
 enum quorum_verdict {
@@ -33,13 +32,15 @@ bool quorum_had_write(const struct worker *w, struct slice key, uint64_t hash, u
 /* The same, but it may have ceased to get them up to `slack` before that version. */
 bool quorum_was_complete(const struct worker *w, struct slice key, uint64_t hash, uint64_t version,
                          usec_t slack);
+/* True if the key is at level all, and may yet arrive from a stopping node: resync/parting.h. */
+bool quorum_awaits_handover(const struct worker *w, const struct command *c);
 /* True if the primary may not execute the command yet, at any level. */
 static inline bool
 quorum_must_wait(const struct worker *w, const struct command *c)
 {
     return worker_waits_for(w, c) ||
            (__builtin_expect(w->uses_quorum, 0) && quorum_is_pending(w, c)) ||
-           (__builtin_expect(w->view->orphans, 0) && parting_is_awaited(w, c));
+           (__builtin_expect(w->view->orphans, 0) && quorum_awaits_handover(w, c));
 }
 
 /* The conditions under which a write was executed. */

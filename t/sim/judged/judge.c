@@ -447,7 +447,7 @@ reply_judge(struct judge *j, const struct call *c)
     const struct call *write = misses ? write_to_find(j, c) : NULL;
 
     if (write != NULL && !breach_is_listed(j->scenario, SYMPTOM_MISSES, judge_level(j, c->key),
-                                           c->began, c->ended)) {
+                                           write->began, c->ended)) {
         return "a key is lost";
     }
     return c->outcome == OUTCOME_OK && c->value != 0 ? value_judge(j, c) : NULL;

@@ -17,8 +17,8 @@ struct judge {
     const struct ledger *ledger;
     const struct scenario *scenario;
     const struct machines *machines;
-    usec_t reserved_at;            /* from then on, all nodes have the reserves of pools */
-    const usec_t *flashed_at;      /* of the simulated devices: sim_clock.h */
+    usec_t reserved_at;       /* from then on, all nodes have the reserves of pools */
+    const usec_t *flashed_at; /* of the simulated devices: sim_clock.h */
     /* Replies that showed a value or a miss, and those for which only one of the two was right. */
     uint64_t reads, exact;
 };

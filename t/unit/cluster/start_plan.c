@@ -255,11 +255,11 @@ Test(start_plan, node_follows_another_cluster_unless_that_is_premature_or_a_remn
         { "its own cluster may yet resume",
           START_WAIT,
           START_GATHERS,
-          { .q.rival = { .is_met = true, .disputes_files = true } } },
+          { .q = { PLACE, .rival = { .is_met = true, .disputes_files = true } } } },
         { "its own cluster has not resumed",
           START_GIVE_WAY,
           START_ORDINARY,
-          { .q = { .waited = START_DISPUTES,
+          { .q = { PLACE, .waited = START_DISPUTES,
                    .rival = { .is_met = true, .disputes_files = true } } } },
         { "most nodes of the other cluster run",
           START_GIVE_WAY,
@@ -358,6 +358,45 @@ Test(start_plan, quorum_records_are_doubtful_only_if_most_replicas_are_away)
           "vCC",
           "vvv",
           { { BEHIND, LATE }, { { LAST(START_GONE) }, { LAST(START_GONE) } } } },
+    };
+
+    worths_check(rows, sizeof rows / sizeof *rows, true);
+}
+
+Test(start_plan, node_that_has_crashed_never_outwaits_most_other_nodes)
+{
+    static const struct worth_row rows[] = {
+        { "both are replaced, and may return",
+          "vHv",
+          "vvv",
+          { { SERVES, LATE, .has_crashed = true },
+            { { LAST(START_ABSENT), .is_replaced = true },
+              { LAST(START_ABSENT), .is_replaced = true } } } },
+        { "one has lost its files",
+          "vHv",
+          "vvv",
+          { { SERVES, LATE, .has_crashed = true },
+            { { LAST(START_ABSENT) }, { LAST(START_GONE) } } } },
+        { "both are gone, and may have served on",
+          "vCv",
+          "vvv",
+          { { SERVES, LATE, .has_crashed = true },
+            { { LAST(START_GONE) }, { LAST(START_GONE) } } } },
+        { "after a common stop, they have not",
+          "vvv",
+          "vvv",
+          { { SERVES, LATE }, { { LAST(START_GONE) }, { LAST(START_GONE) } } } },
+        { "one is gone, and was no majority",
+          "vvv",
+          "vvv",
+          { { SERVES, LATE, .has_crashed = true },
+            { { LAST(START_GONE) }, { LAST(START_SERVING) } } } },
+        { "a serving node has stopped later, and hides its newer records",
+          "vHv",
+          "vvv",
+          { { SERVES, LATE, .has_crashed = true },
+            { { LAST(START_ABSENT) },
+              { LAST(START_SERVING), .hides = true, .is_behind = true } } } },
     };
 
     worths_check(rows, sizeof rows / sizeof *rows, true);

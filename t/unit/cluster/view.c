@@ -362,6 +362,49 @@ Test(view, node_that_takes_over_before_another_joining_one_knows_that_it_lacks_k
     }
 }
 
+/* Both owners of some keys have stopped, and are replaced one after the other. */
+Test(view, next_primary_of_keys_without_an_owner_knows_that_it_lacks_them)
+{
+    enum { NODES = 5, STAY = 3 };
+    static const node_id id[NODES] = { 1, 2, 3, 4, 5 };
+    struct ring_entry placement = { .kind = RING_ENTRY_PLACEMENT, .replicas = 2, .stamp = 7 };
+    struct ring_entries *o = facts(id, NODES);
+    struct view_node member[NODES];
+    unsigned moved = 0;
+
+    cr_assert(ring_entries_merge(o, &placement));
+    for (unsigned i = 0; i < NODES; i++) {
+        struct ring_entry op = *ring_entries_find(o, id[i]);
+
+        member[i] = node(id[i], PHASE_UP, i < STAY ? MEMBER_ALIVE : MEMBER_LEFT);
+        member_level_set(&member[i].info, MEMBER_LEVEL);
+        op.stamp++;
+        op.zone[0] = "abcac"[i];
+        op.state = i < STAY ? RING_UP : i == STAY ? RING_REPLACED : RING_SYNCING;
+        cr_assert(ring_entries_merge(o, &op));
+    }
+    struct view *before = view_of(member, NODES, o);
+
+    entry_change(o, NODES, RING_REPLACED);
+    struct view *after = view_of(member, NODES, o);
+
+    before->orphans = after->orphans = view_has_orphans(after);
+    for (uint16_t self = 0; self < STAY; self++) {
+        bool gets_keys = false;
+
+        before->self = after->self = self;
+        for (unsigned i = 0; i < 1000; i++) {
+            gets_keys |= acting(after, i) == self && acting(before, i) != self &&
+                         acting(before, i) != VIEW_NO_NODE;
+        }
+        moved += gets_keys && view_under_replicated(after, before, true) == VIEW_UNCOPIED_PRIMARY;
+    }
+    cr_expect(moved > 0);
+    view_free(before);
+    view_free(after);
+    ring_entries_free(o);
+}
+
 /* Before any member is known. */
 Test(view, empty_view_has_no_primary)
 {

@@ -152,23 +152,25 @@ Test(membership_majority, minority_gives_the_others_up_only_without_quorum_keys)
 }
 
 /* The minority has founded a later series of rings, so its ring is the higher one. */
-Test(membership_majority, majority_outranks_a_minority_that_has_given_it_up)
+Test(membership_majority, majority_outranks_a_minority_that_has_given_it_up_for_a_new_node)
 {
-    static const char *const sides[] = { "aaBBB", "AAAbb", "aBB" };
+    static const char *const sides[] = { "aBBBa", "AAAAbb" };
 
     for (size_t k = 0; k < sizeof sides / sizeof *sides; k++) {
-        unsigned count = (unsigned)strlen(sides[k]);
+        int count = (int)strlen(sides[k]) - 1, minor = (int)strcspn(sides[k], "ab");
 
-        cluster_that_forgets((int)count, "all");
+        cluster_that_forgets(count, "all");
         partition(sides[k]);
         pass(90 * SEC);
-        for (unsigned i = 0; i < count; i++) {
-            cr_assert_eq(places((int)i), count / 2 + (sides[k][i] < 'a'), "%s: %u", sides[k], i);
-        }
+        cr_assert(world.node[minor].view->minority, "%s: no node wants to join", sides[k]);
+        start(count);
+        seeds(count, minor, minor + 1);
+        pass(30 * SEC);
+        cr_assert(serving(count) && !world.node[minor].view->minority, "%s", sides[k]);
         heal();
-        agree(count, count);
-        for (unsigned i = 0; i < count; i++) {
-            cr_expect_eq(world.node[i].rejoined, sides[k][i] >= 'a', "%s: %u", sides[k], i);
+        agree((unsigned)count + 1, (unsigned)count + 1);
+        for (int i = 0; i < count; i++) {
+            cr_expect_eq(world.node[i].rejoined, sides[k][i] >= 'a', "%s: %d", sides[k], i);
         }
         teardown();
         setup();

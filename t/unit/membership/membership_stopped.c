@@ -122,6 +122,27 @@ Test(membership_stopped, full_cluster_keeps_its_ring_through_stops_and_starts_in
     }
 }
 
+Test(membership_stopped, full_nodes_drain_if_as_many_new_ones_have_replaced_them)
+{
+    for (usec_t apart = 0; apart <= 2 * SEC; apart += 2 * SEC) {
+        cluster_with_disks(3, "3", "quorum", true);
+        replace_late();
+        pass(10 * SEC);
+        for (int i = 3; i < 6; i++) {
+            set(i, "join", "somewhere");
+            start(i);
+            seeds(i, 0, 3);
+        }
+        pass(10 * SEC);
+        agree(6, 6);
+        stop_in_turn(0, 3, apart);
+        pass(10 * SEC);
+        cr_expect(serving(3) && !world.node[3].view->orphans && !refuses_locks(3));
+        teardown();
+        setup();
+    }
+}
+
 Test(membership_stopped, cluster_with_room_shrinks_with_each_stop)
 {
     cluster_with_disks(5, "2", "all", false);

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define KINDS 24 /* messages that messages_make() makes */
+#define KINDS 25 /* messages that messages_make() makes */
 
 static const struct member_info full = {
     .id = UINT64_C(0x1122334455667788),
@@ -372,6 +372,7 @@ Test(gossip_codec, a_short_body_is_malformed)
         char   body[512];
         size_t n = gossip_codec_write(&m[i], body, sizeof body) - 3;
 
+        n -= m[i].kind == GOSSIP_ORIGIN && m[i].id != 0 ? 8 + 8 : 0; /* older releases end there */
         for (size_t cut = 0; cut < n; cut++) {
             packet_begin(&p);
             packet_tlv(&p, (int)m[i].kind, body + 3, cut);

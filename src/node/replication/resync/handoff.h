@@ -19,7 +19,6 @@
 #include "base/clock.h"
 #include "base/slice.h"
 #include "cluster/start_plan.h"
-#include "node/replication/resync/parting.h"
 #include "proto/peer.h"
 
 struct link;
@@ -32,6 +31,15 @@ struct worker;
 typedef bool handoff_select_fn(const struct worker *w, const struct store_record *r, uint64_t hash);
 
 enum handoff_stage { HANDOFF_EARLY, HANDOFF_MAIN, HANDOFF_AUDIT, HANDOFF_COMPLETE };
+
+/* The walk of parting.h. Zeroed: none has begun. */
+struct parting {
+    uint64_t ring_number; /* of the view in which the walk began */
+    uint64_t cursor;
+    unsigned losses; /* of the worker's offers, when it began */
+    bool has_ended;
+    usec_t next; /* no step before then */
+};
 
 /* A zeroed struct is an idle one. */
 struct handoff {
@@ -74,6 +82,6 @@ bool handoff_on_reply(struct link *l, const struct peer_frame *f, struct slice b
 void handoff_lost(struct request *r);
 /* True while the values of earlier offers are still being sent. */
 bool handoff_links_are_busy(const struct peers *p);
-/* Accepts this node's unverified record, if any, of a key for which it is the primary. Returns false
- * if the record has to stay hidden. offered: a version that another node confirms, or 0. */
+/* Accepts this node's unverified record, if any, of a key for which it is the primary. Returns
+ * false if the record has to stay hidden. offered: a version that another node confirms, or 0. */
 bool handoff_revive(struct worker *w, struct slice key, uint64_t hash, uint64_t offered);

@@ -10,7 +10,6 @@
 #define STEP_BYTES   (256U << 10) /* of records, as if all values were wanted */
 #define STEP_PAUSE   USEC_PER_MSEC
 #define RETRY_PAUSE  (20 * USEC_PER_MSEC)
-#define HOLD_MAX     (2 * USEC_PER_SEC) /* after the ring change; then the key misses */
 
 /* One step of the walk. */
 struct step {
@@ -73,23 +72,4 @@ parting_step(struct peers *p, usec_t now)
         peers_finish(p);
     }
     peers_wake_by(p, walk->next > now ? walk->next : now + STEP_PAUSE);
-}
-
-bool
-parting_is_awaited(const struct worker *w, const struct command *c)
-{
-    const struct view *v = w->view;
-    bool is_parting = false;
-
-    if (c->op == OP_SET || !w->peers || w->now - w->peers->ring_since >= HOLD_MAX ||
-        worker_level_of(w, c->key) != WRITE_LEVEL_ALL || !key_is_orphaned(v, c->key, c->hash)) {
-        return false;
-    }
-    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        /* When a stopped node is replaced, the fallback passes the keys on. */
-        is_parting |= n->state == MEMBER_LEFT ? n->place == RING_REPLACED
-                                              : n->state == MEMBER_ALIVE && !n->serving &&
-                                                    n->info.phase == PHASE_DRAINING;
-    }
-    return is_parting && store_presence_of(w->ctx, c->hash) == STORE_NO_RECORD;
 }

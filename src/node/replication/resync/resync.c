@@ -9,6 +9,7 @@
 #include "node/replication/resync/page_lanes.h"
 #include "node/replication/resync/page_scan.h"
 #include "node/replication/resync/removal_sync.h"
+#include "node/replication/resync/parting.h"
 #include "node/replication/resync/repair.h"
 #include "store/store_flash.h"
 #include "types/record.h"
