@@ -40,6 +40,8 @@ origin_write(struct vfs *v)
     struct vfs_identity id = vfs_identify(v, ORIGIN);
     int error = vfs_write_all(v, file, &(struct iovec){ &id, sizeof id }, 1, 0, &written);
 
+    /* A power cut would otherwise leave other bytes, which look like those of a copy. */
+    error = error != 0 ? error : v->ops->sync(file);
     v->ops->close(file);
     if (error != 0) {
         (void)v->ops->remove(v, ORIGIN);

@@ -134,10 +134,12 @@ deaths_measure(struct membership *c, uint32_t most)
 
     for (size_t i = 0; i < c->superseded->deaths.count; i++) {
         uint16_t at = view_find(c->view, death[i].id);
-        bool was_alive = at != VIEW_NO_NODE && c->view->node[at].state < MEMBER_DEAD;
+        /* One that only the ring has named is part of the size too. */
+        bool was_counted = at != VIEW_NO_NODE && (c->view->node[at].state < MEMBER_DEAD ||
+                                                  c->view->node[at].info.nonce == 0);
 
         if (death[i].former_size == SIZE_UNKNOWN) {
-            death[i].former_size = was_alive ? c->superseded->size : most;
+            death[i].former_size = was_counted ? c->superseded->size : most;
         }
     }
 }

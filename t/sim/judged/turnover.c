@@ -44,4 +44,7 @@ turnover_play(struct workload *w, struct episode *e)
         members |= fresh;
         testbed_run(t, e->pace);
     }
+    if (e->newcomers != 0) {
+        testbed_set_seeds(t, members, members); /* as the manual asks */
+    }
 }

@@ -143,6 +143,23 @@ Test(membership_stopped, full_nodes_drain_if_as_many_new_ones_have_replaced_them
     }
 }
 
+Test(membership_stopped, new_node_supersedes_one_that_has_not_returned_from_a_stop_of_all)
+{
+    cluster_with_disks(3, "3", "quorum", true);
+    stop_in_turn(0, 3, SEC);
+    start_with_all_seeds(0);
+    start_with_all_seeds(1);
+    pass(10 * SEC);
+    cr_assert(serves_and_hides(0));
+    set(3, "join", "somewhere");
+    start(3);
+    seeds(3, 0, 3);
+    pass(20 * SEC);
+    agree(3, 3);
+    cr_expect(zero(uint, view_dead_count(world.node[0].view)));
+    cr_expect(not(hides(0)));
+}
+
 Test(membership_stopped, cluster_with_room_shrinks_with_each_stop)
 {
     cluster_with_disks(5, "2", "all", false);
