@@ -47,13 +47,13 @@ orphans_growth_of(const struct view *v)
     }
     double share = (double)points * v->replicas / placed;
 
-    return serving > 0 ? 1 + (double)orphaned / serving / share / FILL_MAX : HUGE_VAL;
+    return serving > 0 ? (1 + (double)orphaned / serving / share) / FILL_MAX : HUGE_VAL;
 }
 
-/* True if they can store the keys above level one, each pool within its reserve. This node's fill
- * stands for theirs. */
+/* True if they can store all keys or those above level one, each pool within its reserve. This
+ * node's fill stands for theirs. */
 static bool
-reserves_have_room(const struct membership *c, double growth, bool all_levels)
+keys_have_room(const struct membership *c, double growth, bool all_levels)
 {
     const struct pools *pools = settings_pools(c->settings);
     struct store_stats s = { .limit = 1 };
@@ -63,36 +63,34 @@ reserves_have_room(const struct membership *c, double growth, bool all_levels)
         struct store_pool_stats p = store_pool_stats(c->node->store, id);
         double size = (double)(p.memory_bytes + p.flash_bytes);
 
-        if ((all_levels || !pools_is_at_one(pools, id)) && p.reserve_bytes > 0 &&
-            size * growth > (double)p.reserve_bytes) {
+        if (!all_levels && pools_is_at_one(pools, id)) {
+            continue;
+        }
+        if (p.reserve_bytes > 0 && size * growth > (double)p.reserve_bytes) {
             return false;
         }
+        bytes += (double)p.memory_bytes;
     }
-    if (c->node && SETTINGS_LIVE(c->settings->cluster.write_level) != WRITE_LEVEL_ONE) {
+    if (c->node) {
         store_get_stats(c->node->store, &s);
+    }
+    if (all_levels || SETTINGS_LIVE(c->settings->cluster.write_level) != WRITE_LEVEL_ONE) {
         bytes = (double)(s.pages_bytes + s.table_bytes);
     }
     return growth < HUGE_VAL && bytes * growth <= (double)s.limit;
 }
 
-/* The same for all keys. */
+/* True if they can store all keys, and none of them has been full. */
 static bool
 others_have_room(const struct membership *c)
 {
-    double growth = growth_of(c, c->view);
-    struct store_stats s = { .limit = 1 };
-
     for (const struct view_node *n = c->view->node; n < c->view->node + c->view->count; n++) {
         if (n->state < MEMBER_DEAD && (n->info.features & CLUSTER_PARTIAL) != 0) {
             return false;
         }
     }
-    if (c->node) {
-        store_get_stats(c->node->store, &s);
-    }
     return (view_is_serving(c->view) || c->deadline->at != 0) && /* else it may lack its share */
-           reserves_have_room(c, growth, true) &&
-           (double)(s.pages_bytes + s.table_bytes) * growth <= (double)s.limit;
+           keys_have_room(c, growth_of(c, c->view), true);
 }
 
 /* The nodes of the current ring that own keys, and have not been replaced. */
@@ -193,7 +191,7 @@ membership_stopped_most_go_on(const struct membership *c)
     bool is_meant = n.down == 0 || n.fresh == n.staying;
 
     return 2 * n.staying > n.placed || (2 * n.staying == n.placed && is_meant &&
-                                        reserves_have_room(c, growth_of(c, c->view), false));
+                                        keys_have_room(c, growth_of(c, c->view), false));
 }
 
 usec_t
@@ -206,7 +204,7 @@ membership_stopped_replaced_at(const struct membership *c, usec_t regular)
         return INT64_MAX;
     }
     if (!membership_ring_lacks_quorum(c, false) ||
-        !reserves_have_room(c, growth_of(c, c->view), false)) {
+        !keys_have_room(c, growth_of(c, c->view), false)) {
         return regular;
     }
     for (const struct view_node *m = c->view->node; m < c->view->node + c->view->count; m++) {
@@ -223,7 +221,7 @@ membership_stopped_parts(const struct membership *c, const struct view *v)
 {
     return c->life->stage == STOP_KEEPING && !view_is_serving(v) && v->orphans && v->fallback &&
            write_level_may_exceed_one(c->settings) &&
-           reserves_have_room(c, orphans_growth_of(v), false);
+           keys_have_room(c, orphans_growth_of(v), false);
 }
 
 uint64_t

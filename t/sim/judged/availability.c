@@ -22,7 +22,8 @@ absent_of(const struct judge *j, const struct episode *e)
 static bool
 majority_runs(const struct judge *j, const struct episode *e)
 {
-    return scenario_keeps_majority(e, absent_of(j, e)) && !scenario_outlasts(e, absent_of(j, e));
+    return scenario_keeps_majority(e, absent_of(j, e)) &&
+           !scenario_outlasts(j->scenario, e, absent_of(j, e));
 }
 
 /* Returns the last time at which the call has had no right to be served yet. */

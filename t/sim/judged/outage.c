@@ -157,7 +157,8 @@ gone_replace(struct workload *w, struct episode *e)
 {
     const struct scenario *s = w->testbed->scenario;
     unsigned lost = e->gone | e->wiped;
-    bool has_majority = scenario_keeps_majority(e, lost) && !scenario_outlasts(e, lost);
+    bool has_majority =
+        scenario_keeps_majority(e, lost) && !scenario_outlasts(w->testbed->scenario, e, lost);
     usec_t may_join_at = 0;
 
     workload_observe(w, OBSERVED);

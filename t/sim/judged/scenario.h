@@ -210,9 +210,10 @@ scenario_keeps_majority(const struct episode *e, unsigned absent)
 /* True if one of these members may have been left in a ring of two or one. Nodes that stop so
  * slowly are replaced one by one, as in a scale-down. */
 static inline bool
-scenario_outlasts(const struct episode *e, unsigned absent)
+scenario_outlasts(const struct scenario *s, const struct episode *e, unsigned absent)
 {
-    bool is_slow = e->failure != FAILURE_REBOOTS && e->pace > 4 * USEC_PER_SEC;
+    bool is_slow = e->failure != FAILURE_REBOOTS &&
+                   (e->pace > 4 * USEC_PER_SEC || (e->pace > 0 && s->resync_kb != 0));
 
     return is_slow && (absent & (1U << e->order[e->order_count - 1] |
                                  1U << e->order[e->order_count - 2])) != 0;

@@ -192,7 +192,7 @@ Test(membership_search, ring_that_was_founded_without_most_seeds_does_not_count)
             start_with_seeds(i, 0, NODES);
         }
         pass(40 * SEC);
-        cr_expect(!is_isolated(0) && lacks_seeds(0) && lacks_seeds(1), "run %d", run);
+        cr_expect(lacks_seeds(0) && lacks_seeds(1) && !is_isolated(0), "run %d", run);
         for (int i = 0; i < 2; i++) {
             world.node[i].has_memfile = true; /* so that it saves its ring */
             stop(i);
