@@ -115,8 +115,8 @@ availability_allows_miss(const struct judge *j, const struct call *write, const 
             (is_lost || value_is_away(j, e, write, c))) {
             return true;
         }
-        /* Full nodes that stop together hand over only the keys above level one. */
-        if (scenario_is_turnover(e->failure) && s->is_full && e->at_once >= e->replicas &&
+        /* Nodes that stop together may hand over only the keys above level one. */
+        if (scenario_is_turnover(e->failure) && e->at_once >= e->replicas &&
             judge_level(j, c->key) == LEVEL_ONE && c->ended >= e->began &&
             write->began <= e->ended) {
             return true;

@@ -33,6 +33,7 @@ old_release_copies_keys_of_other_cluster(struct stage *s)
         key[i] = stage_key(s, 1, "", "1");
         stage_write(s, 1, key[i], "value");
     }
+    stage_run(s, 50 * USEC_PER_MSEC); /* the rule is needed only in some orders of their calls */
     stage_cut(s, 0, 1, false);
     stage_await_sync(s);
     for (unsigned i = 0; i < KEYS; i++) {

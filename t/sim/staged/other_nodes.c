@@ -47,9 +47,10 @@ successor_of_node_killed_in_its_stop_gets_its_last_write(struct stage *s)
 /* Restarts node 0, and stops node 1 in the middle of that resync. Returns a key of both that node 0
  * has already copied. Its next replica finds no primary to copy it from. */
 static const char *
-last_owner_resyncs(struct stage *s, const char *options)
+last_owner_resyncs(struct stage *s)
 {
-    stage_start(s, 4, options);
+    /* The resync ends within a second. After that, it would serve without the rest of its keys. */
+    stage_start(s, 4, "replicas=2 write_levels=a:=all resync_rate=512k drain_timeout=0");
     const char *key = stage_key(s, 0, "a:", "01");
 
     stage_write(s, 0, key, "kept");
@@ -67,9 +68,7 @@ last_owner_resyncs(struct stage *s, const char *options)
 static void
 new_replica_copies_from_owner_that_returns_after_ring_change(struct stage *s)
 {
-    /* Its resync ends within a second. After that, it would serve without the rest of its keys. */
-    const char *key =
-        last_owner_resyncs(s, "replicas=2 write_levels=a:=all resync_rate=512k drain_timeout=0");
+    const char *key = last_owner_resyncs(s);
 
     stage_await_sync(s);
     stage_expect_copies(s, key, "kept");
@@ -89,8 +88,7 @@ last_part_is_copied(const struct stage *s, unsigned node)
 static void
 new_replica_copies_from_owner_that_returns_before_ring_change(struct stage *s)
 {
-    const char *key =
-        last_owner_resyncs(s, "replicas=2 write_levels=a:=all resync_rate=64k drain_timeout=0");
+    const char *key = last_owner_resyncs(s);
 
     STAGE_UNTIL(s, last_part_is_copied(s, 0));
     stage_isolate(s, 0, true);

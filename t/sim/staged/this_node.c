@@ -143,6 +143,7 @@ node_unaware_of_its_death_gets_skipped_write(struct stage *s)
 {
     const char *key = resync_begin(s, 2, PRIMARIES_NEW);
 
+    stage_run(s, 300 * USEC_PER_MSEC); /* right after its start, it hears of its death */
     s->paths.path[2][0].blocks = s->paths.path[2][1].blocks = 1;
     inbound_block(s, 2, true);
     STAGE_UNTIL(s, stage_member(s, 1, 2)->state == MEMBER_DEAD);
