@@ -442,12 +442,14 @@ def deaths():
 def early_start():
     with Machines(2, disks=True, write_level="all", **NAMED) as c:
         c.synced()
+        succeed(c.node(0), "set", "session", "value")
         c.leave(0)
         c.leave(1)
         node = c.restart(0)
         shows(node, "behind", seconds=90)
+        shows(node, "hidden", gone="behind", seconds=90)
         succeed(node, "forget", f"127.0.0.1:{c.client_ports[1]}")
-        shows(node, gone="behind joining")
+        shows(node, gone="hidden joining")
 
 
 def suspicion():
