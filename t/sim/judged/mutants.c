@@ -14,7 +14,6 @@
 enum mutant mutant_current;
 static const struct sim_clock *world; /* NULL until the first failure */
 static usec_t failed_at;
-static uint64_t gone_version; /* of the last removal that a node has logged */
 
 const struct mutant_row mutant_rows[MUTANTS] = {
     [MUTANT_NONE] = { "none", FAILURES, 0 },
@@ -26,7 +25,7 @@ const struct mutant_row mutant_rows[MUTANTS] = {
     [MUTANT_LAGGING] = { "lagging", FAILURE_CRASH, 0 },
     [MUTANT_FOUNDING] = { "founding", FAILURE_WIPED, 30 },
     [MUTANT_STRAY] = { "stray", FAILURE_LONE_JOIN, 20 },
-    [MUTANT_BURYING] = { "burying", FAILURE_JOIN, 40180 },
+    [MUTANT_BURYING] = { "burying", FAILURE_JOIN, 47013 },
 };
 
 __typeof__(store_set_keeper) __real_store_set_keeper, __wrap_store_set_keeper;
@@ -99,29 +98,17 @@ __wrap_isolation_lacks_seeds(const struct view *v)
     return mutant_current != MUTANT_STRAY && __real_isolation_lacks_seeds(v);
 }
 
-__typeof__(wal_buffer_put_gone) __real_wal_buffer_put_gone, __wrap_wal_buffer_put_gone;
-
-void
-__wrap_wal_buffer_put_gone(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
-                           struct slice key, uint64_t version)
-{
-    gone_version = version;
-    __real_wal_buffer_put_gone(j, queue, ctx, key, version);
-}
-
 __typeof__(wal_buffer_put_touch) __real_wal_buffer_put_touch, __wrap_wal_buffer_put_touch;
 
-/* A replica that lacks the value has just logged the removal of all older versions. */
 void
 __wrap_wal_buffer_put_touch(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
                             const struct store_record *record)
 {
-    if (mutant_current == MUTANT_BURYING && gone_version == record->version - 1) {
-        __real_wal_buffer_put_gone(j, queue, ctx, record->key, record->version);
+    if (mutant_current == MUTANT_BURYING) {
+        wal_buffer_put_gone(j, queue, ctx, record->key, record->version);
     } else {
         __real_wal_buffer_put_touch(j, queue, ctx, record);
     }
-    gone_version = 0;
 }
 
 void

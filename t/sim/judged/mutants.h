@@ -14,7 +14,7 @@ enum mutant {
     MUTANT_LAGGING,  /* ... or the time of their pool */
     MUTANT_FOUNDING, /* nodes with files join the cluster that an empty node has founded */
     MUTANT_STRAY,    /* nodes that have not found their cluster serve quorum keys */
-    MUTANT_BURYING,  /* a replica logs a touch without its value as the removal of that version */
+    MUTANT_BURYING,  /* a node logs a touch as the removal of that version */
     MUTANTS
 };
 
