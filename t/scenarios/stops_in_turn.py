@@ -8,6 +8,7 @@ import contextlib
 import os
 import re
 import shutil
+import signal
 import sys
 import tempfile
 from collections.abc import Iterator
@@ -256,13 +257,17 @@ def held_locks_survive_if_the_last_node_is_forgotten() -> None:
         c.expect(dict.fromkeys(changed), "no old or ended session is back")
 
 
-def status_names_the_absent_node_and_a_time_after_a_power_cut() -> None:
+def status_names_the_absent_node_and_a_time_after_a_common_stop() -> None:
     """The third node was no majority, so the other two hide their sessions only for a time."""
     with Machines(3, disks=True, replicas=3, write_level="all", fsync="always",
                   **DEFAULT_TIMERS) as c:
         c.synced()
         sessions = store(c.node(0), records(b"sess", 300))
-        c.power_off()
+        for node in c.running():
+            node.proc.send_signal(signal.SIGTERM)
+        for index in range(3):
+            c.node(index).wait()
+            c.kill(index)
         c.restart(0)
         c.restart(1)
         new = records(b"new", 100)
@@ -273,6 +278,28 @@ def status_names_the_absent_node_and_a_time_after_a_power_cut() -> None:
         c.expect(sessions | new, "each node serves them")
 
 
+def node_that_served_on_alone_keeps_its_logouts_after_a_power_cut() -> None:
+    with Machines(3, disks=True, replicas=3, write_level="all", fsync="always",
+                  **DEFAULT_TIMERS) as c:
+        c.synced()
+        ended = records(b"sess", 100, None)
+        c.all_store([0], dict.fromkeys(ended, b"first"))
+        kept = store(c.node(0), records(b"kept", 100))
+        for act in c.pause, c.kill:
+            act(0)
+            act(1)
+        c.until(lambda: write(c.node(2), ended) == ended, "the last node takes the logouts", 30)
+        c.leave(2)
+        c.restart(0)
+        c.restart(1)
+        c.until(lambda: "stopped later" in c.node(0).ctl("status")[1], "they hide", 20)
+        c.until(lambda: c.stat("uptime") > 2 * 36, "both have run for more than 30 s", 60)
+        c.expect(ended, "no ended session is back")
+        c.restart(2)
+        c.synced()
+        c.expect(ended | kept, "the other sessions return with the node")
+
+
 if __name__ == "__main__":
     run([sessions_outlast_stops_in_turn, sessions_outlast_stops_beside_quorum_keys,
          sessions_outlast_stops_right_after_a_flood, early_node_waits_for_the_later_replica,
@@ -281,4 +308,5 @@ if __name__ == "__main__":
          two_nodes_lose_their_disks_and_are_flushed_before_the_third_starts,
          sessions_are_back_if_the_last_node_boots_late,
          held_locks_survive_if_the_last_node_is_forgotten,
-         status_names_the_absent_node_and_a_time_after_a_power_cut], sys.argv[1:])
+         status_names_the_absent_node_and_a_time_after_a_common_stop,
+         node_that_served_on_alone_keeps_its_logouts_after_a_power_cut], sys.argv[1:])
