@@ -55,7 +55,8 @@ struct handoff {
     unsigned losses;   /* offers that got no verdict or lost their value, in all rounds */
     bool     audits;   /* during a step of that walk */
     bool     is_pruned; /* missed_writes_prune() has run for this round and ring */
-    int64_t  hidden;   /* records that the walk has left so (restored.h). When it began: */
+    int64_t  hidden;   /* records that the walk has left hidden (restored.h) */
+    /* The next three are the values at the start of the walk. */
     uint64_t marked;   /* store_unverified_total() */
     bool     awaited_offers;                           /* view->restored.awaits_offers */
     enum start_worth worth[START_TIERS][START_LEVELS]; /* view->restored.worth */
