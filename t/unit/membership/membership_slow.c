@@ -103,6 +103,23 @@ Test(membership_slow, failing_device_keeps_the_keys_that_a_replaced_node_has_lef
     cr_expect(lt(i64, time_until_serving(false, 5 * SEC), 5 * SEC));
 }
 
+/* A new node cannot vouch for the keys that it shares with the demoted one. */
+Test(membership_slow, demoted_node_returns_at_once_while_quorum_keys_are_refused)
+{
+    for (int i = 0; i < 4; i++) {
+        set(i, "write_level", "quorum");
+        set(i, "replicas", "2");
+    }
+    cluster_of(3, "2");
+    world.node[0].device = CLUSTER_DEVICE_FAILS;
+    cr_assert(lt(i64, time_until_serving(false, 5 * SEC), 5 * SEC));
+    world.node[0].device = CLUSTER_DEVICE_OK;
+    start(3);
+    seeds(3, 0, 3);
+    pass(5 * SEC);
+    agree(4, 4);
+}
+
 Test(membership_slow, busy_node_keeps_its_keys)
 {
     cluster_of(3, "2");
