@@ -150,6 +150,13 @@ strays_find(const struct view *v)
     return groups;
 }
 
+/* A node without a place does not know yet which keys will be its own when it returns. */
+static bool
+roles_are_known(const struct view *v)
+{
+    return v->node[v->self].in_ring && v->node[v->self].place != RING_REPLACED;
+}
+
 /* Notes this node's role for each partition. Returns the groups with a new role of stored keys. */
 static unsigned
 roles_change(struct ownership_cursor *walk, const struct view *v)
@@ -157,8 +164,7 @@ roles_change(struct ownership_cursor *walk, const struct view *v)
     bool is_native = rings_are_native(v->ring, v->next);
     unsigned groups = walk->roles_ring == 0 || !is_native ? STORE_GROUPS_ALL : 0;
 
-    /* A node outside the ring does not know yet which keys will be its own. */
-    if (walk->roles_ring == v->ring_number || !v->node[v->self].in_ring) {
+    if (walk->roles_ring == v->ring_number || !roles_are_known(v)) {
         return 0;
     }
     walk->roles_ring = v->ring_number;
@@ -228,7 +234,7 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
     if (!s.marks || walk->cursor == 0) {
         (void)walk_widen(walk, roles_change(walk, v) | postponed_take(walk, v));
     }
-    s.reviews = walk->groups != 0 && v->node[v->self].in_ring;
+    s.reviews = walk->groups != 0 && roles_are_known(v);
     if (!s.marks && !s.reviews) {
         return more;
     }

@@ -117,6 +117,16 @@ Test(copy_role, new_record_of_a_returning_node_does_not_become_spare)
     }
 }
 
+/* After a freeze, it goes through the rings that it has missed. */
+Test(copy_role, replaced_node_makes_no_record_spare)
+{
+    put(REPLICA, -2, 0);
+    m.place[REPLICA] = RING_REPLACED;
+    mesh_settle(&m);
+    replica_walks();
+    cr_expect_neq(record_on(REPLICA).standing, STORE_SPARE);
+}
+
 Test(copy_role, record_of_an_earlier_run_becomes_spare)
 {
     put(REPLICA, -2, 0);
