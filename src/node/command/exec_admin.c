@@ -104,7 +104,7 @@ exec_flush(struct exec_ctx *x, const struct command *c, struct reply *r)
         return;
     }
     if (round->client_flags == PEER_FLUSH_PROBE) {
-        r->code = RPL_OK;
+        r->code = quorum_may_have_rival(w) ? RPL_FLUSH_UNREACHED : RPL_OK;
         return;
     }
     r->number = exec_flush_round(w, round);

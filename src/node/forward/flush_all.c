@@ -95,7 +95,8 @@ round_start(struct client *d, const struct command *c, enum flush_round round)
     d->flush_round = round & 7;
     d->flush_again = false;
     d->flush_failed = reach == REACH_SOON || reach == REACH_MINORITY ||
-                      (round == ROUND_LAST && quorum_may_have_rival(d->worker));
+                      ((round == ROUND_PROBE || round == ROUND_LAST) &&
+                       quorum_may_have_rival(d->worker));
     if (flush_is_patient(d) && (d->flush_failed || !forward_reaches_all(d->worker))) {
         d->flush_failed = true;
         return false;

@@ -22,7 +22,7 @@ enum quorum_verdict quorum_check(const struct worker *w, const struct command *c
 /* True if the command is at level quorum, and has to wait. */
 bool quorum_is_pending(const struct worker *w, const struct command *c);
 /* True if a node that counts as dead may still have a lease. A flush does not reach that node, so
- * it must not be acknowledged yet. */
+ * it must neither begin nor be acknowledged yet. */
 bool quorum_may_have_rival(const struct worker *w);
 
 /* True if this node, as the key's primary, has had all its acknowledged writes at level quorum. */

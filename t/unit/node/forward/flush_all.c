@@ -199,6 +199,19 @@ Test(flush_all, minority_flushes_nothing_with_any_replicas)
     }
 }
 
+/* The dead node may run behind a cut and hold locks, which the flush would free afterwards. */
+Test(flush_all, node_without_a_lease_flushes_nothing)
+{
+    put(0);
+    m.dead[2] = m.quorum.is_used = m.quorum.has_leases = true;
+    m.place[2] = RING_SYNCING;
+    mesh_settle(&m);
+    say(0, "flush_all\r\n");
+    pass(8 * SEC);
+    cr_expect(got(0, "SERVER_ERROR too few nodes can be reached; nothing was flushed\r\n"));
+    cr_expect(floor_of(0) == 0 && floor_of(1) == 0);
+}
+
 Test(flush_all, flush_that_meets_a_death_is_repeated)
 {
     m.replicas = 2;
