@@ -298,7 +298,7 @@ gateway_state_is_minority(const struct gateway_state *s)
 
         if (cluster_entry_votes(op, n && cluster_member_is_witness(&n->info))) {
             owners++;
-            live += n && n->state < MEMBER_DEAD && op->state != RING_SYNCING_DISPUTED;
+            live += n && n->state == MEMBER_ALIVE && op->state != RING_SYNCING_DISPUTED;
         }
     }
     return 2 * live < owners;

@@ -50,5 +50,5 @@ void gateway_state_fini(struct gateway_state *s);
 
 /* Returns the member with this id, or NULL. */
 struct view_node *gateway_state_find(const struct gateway_state *s, node_id id);
-/* True if the sender takes more than half of the nodes that own keys for dead. */
+/* True if the sender suspects more than half of the nodes that own keys, or takes them for dead. */
 bool gateway_state_is_minority(const struct gateway_state *s);

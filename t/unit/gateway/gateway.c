@@ -183,6 +183,18 @@ Test(gateway, follows_a_minority_only_if_no_other_node_objects)
     cr_assert(alive() == 4 && view->minority);
 }
 
+/* A node that has lost most others suspects the last of them for long, and skips it meanwhile. */
+Test(gateway, node_that_suspects_most_others_is_a_minority)
+{
+    struct view *v = states_view((struct states_spec){ .dead = 2 });
+    struct gateway_state s = { .node = v->node, .count = v->count, .entries = v->entries };
+
+    cr_expect_not(gateway_state_is_minority(&s));
+    v->node[2].state = MEMBER_SUSPECT;
+    cr_expect(gateway_state_is_minority(&s));
+    view_free(v);
+}
+
 Test(gateway, another_cluster_counts_only_from_a_seed)
 {
     pull((struct states_spec){ .epoch = 5 });
