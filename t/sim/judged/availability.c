@@ -11,11 +11,11 @@ availability_applies(enum failure f)
     return f >= FAILURE_STOP_ALL && f < FAILURE_ABSENCE;
 }
 
-/* Returns the members that do not run with their data. */
+/* Returns the members that do not run with their data, or have been told to stop. */
 static unsigned
 absent_of(const struct judge *j, const struct episode *e)
 {
-    return e->members & (~j->machines->running | e->wiped);
+    return e->members & (~j->machines->running | j->machines->stopped | e->wiped);
 }
 
 /* True if every key has most of its replicas, and the members have a majority. */
