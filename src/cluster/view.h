@@ -74,6 +74,14 @@ struct view_stand_in {
     usec_t   since;
 };
 
+#define VIEW_AWAITED_NAMED 3U
+
+/* The nodes for which records are hidden: the absent ones, or else one that is returning. */
+struct view_awaited {
+    node_id id[VIEW_AWAITED_NAMED]; /* the first of them; 0: none */
+    uint64_t count;
+};
+
 /* What the unverified records of its files are worth: node/replication/resync/restored.h. */
 struct view_restored {
     enum start_worth worth[START_TIERS][START_LEVELS];
@@ -84,8 +92,9 @@ struct view_restored {
     bool is_foreign;        /* the files were those of another cluster */
     bool marks;             /* it is about to resume, and hides the doubtful ones first */
     bool awaits_offers;     /* it has taken over before the keys at level one were compared */
-    node_id awaited;        /* a node for which records are hidden; 0: none */
-    usec_t hidden_until;    /* at the latest; INT64_MAX: until that node is back or given up */
+    struct view_awaited awaited;
+    usec_t hidden_until;    /* at the latest; INT64_MAX: until those are back or given up */
+    usec_t one_until;       /* the same at level one */
     usec_t serves_by;       /* the end of its wait for other nodes, if none serves */
 };
 
@@ -96,6 +105,13 @@ view_restored_has_doubts(const struct view_restored *r)
 
     return memcmp(r->worth, none, sizeof none) != 0;
 }
+
+/* What a node that keeps its keys hands over all the same: node/replication/resync/parting.h. */
+struct view_parting {
+    uint64_t pools[(POOLS_IDS + 63) / 64]; /* by id: above level one, and the others have room */
+    bool is_due;                           /* there is such a pool */
+    bool lacks_room;                       /* for another pool above level one */
+};
 
 #define VIEW_QUORUM_WORDS (CLUSTER_PARTITIONS / 64)
 
@@ -189,7 +205,7 @@ struct view {
     bool              is_foreign;  /* its unverified records are those of another cluster */
     bool              will_return; /* it steps down, and keeps its records for its return */
     bool              keeps_keys;  /* it stops, and the other nodes have no room for its keys */
-    bool              parts;       /* ... but it has to hand over those above level one */
+    struct view_parting parting;
     bool              drains;      /* it steps down, and leaves the ring */
     bool              keeps_deletions; /* a member may come back with old records */
     uint64_t          compare_round;   /* a new number: all other nodes are to compare */

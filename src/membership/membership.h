@@ -94,6 +94,7 @@ enum membership_unfinished {
     UNFINISHED_QUORUM, /* it stays in the ring, because it may have the last copies of such keys */
     UNFINISHED_JOIN,   /* the same may hold for a node that has not joined yet */
     UNFINISHED_WRITES, /* one of several replicas has not acknowledged its last writes */
+    UNFINISHED_ROOM,   /* the other nodes have no room for some keys above level one */
 };
 enum membership_slow_change {
     SLOW_PEER,           /* ahead: its round trip */
@@ -272,7 +273,7 @@ struct membership_progress {
     uint64_t taken_over; /* nodes that have fetched what they take over from this one */
     uint64_t fetched_at; /* about the last time that one of them asked for more; 0: none has */
     uint64_t moved_at;   /* likewise, of the last progress of any transfer during a stop */
-    uint64_t parted;     /* view->ring_number, once it has handed over what view->parts asks */
+    uint64_t parted;     /* view->ring_number, once it has handed over view->parting */
     uint64_t holds_stop; /* not 0: node.holds_stop */
     uint64_t restart;    /* cluster_restart_bits() for its data */
     uint64_t slow;       /* enum slow_judge_verdict on this node */

@@ -325,7 +325,7 @@ work(int i, struct membership_out *out)
                                         .device = n->device,
                                         .fetched_at = (uint64_t)n->fetched_at,
                                         .moved_at = n->moves ? (uint64_t)world.now : 0,
-                                        .parted = v->parts ? v->ring_number : 0,
+                                        .parted = v->parting.is_due ? v->ring_number : 0,
                                         .restart = cluster_restart_bits(n->restart_time),
                                         .votes_saved = n->votes_saved };
 

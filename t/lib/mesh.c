@@ -49,7 +49,8 @@ mesh_instruct_files(const struct mesh *m, unsigned i, struct view *v)
     v->restored.worth[START_LAST][WRITE_LEVEL_ALL] = m->hides[i]             ? START_HIDDEN
                                                      : m->lacks_later_writes ? START_IF_CONFIRMED
                                                                              : START_TO_VERIFY;
-    v->keeps_keys = v->parts = m->parts[i];
+    v->keeps_keys = v->parting.is_due = m->parts[i];
+    memset(v->parting.pools, m->lacks_room ? 0 : 0xff, sizeof v->parting.pools);
     for (unsigned k = 0; k < m->count; k++) {
         v->has_hider |= m->hides[k];
     }

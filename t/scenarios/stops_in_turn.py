@@ -278,6 +278,33 @@ def status_names_the_absent_node_and_a_time_after_a_common_stop() -> None:
         c.expect(sessions | new, "each node serves them")
 
 
+def status_names_all_absent_nodes_and_the_time_of_each_level() -> None:
+    with Machines(3, disks=True, replicas=3, write_levels="sess=all", **DEFAULT_TIMERS) as c:
+        c.synced()
+        store(c.node(0), records(b"sess", 100) | records(b"page", 100))
+        c.leave(0)
+        c.kill(1)
+        c.kill(2)
+        c.restart(0)
+        name = "127.0.0.1:(%d|%d)" % tuple(c.client_ports[1:3])
+        for level, limit in ("all", "replaced or forgotten"), ("one", r"for at most \d+ s"):
+            line = re.compile(f"level {level} from .* until {name} and {name} are back, {limit}")
+            c.until(lambda line=line: line.search(c.node(0).ctl("status")[1]), f"at {level}", 20)
+
+
+def scale_down_hands_over_each_pool_that_fits() -> None:
+    """The pages are at all too, and fill the cache."""
+    with full_cluster(5, write_level="all") as c:
+        sessions = store(c.node(4), records(b"sess", 1000))
+        c.synced()
+        c.leave(0)
+        c.node(1).proc.send_signal(signal.SIGTERM)
+        tap.ok(c.node(1).logs("the other nodes lack room"), "the second node warns of its pages")
+        c.node(1).wait()
+        c.kill(1)
+        c.expect(sessions, "no session misses")
+
+
 def node_that_served_on_alone_keeps_its_logouts_after_a_power_cut() -> None:
     with Machines(3, disks=True, replicas=3, write_level="all", fsync="always",
                   **DEFAULT_TIMERS) as c:
@@ -309,4 +336,6 @@ if __name__ == "__main__":
          sessions_are_back_if_the_last_node_boots_late,
          held_locks_survive_if_the_last_node_is_forgotten,
          status_names_the_absent_node_and_a_time_after_a_common_stop,
+         status_names_all_absent_nodes_and_the_time_of_each_level,
+         scale_down_hands_over_each_pool_that_fits,
          node_that_served_on_alone_keeps_its_logouts_after_a_power_cut], sys.argv[1:])

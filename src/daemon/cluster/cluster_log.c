@@ -376,6 +376,10 @@ unfinished_log(const struct view *v, const struct membership_event *n)
         log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, a replica did not acknowledge "
                  "the last writes; this node exits like a crash");
         break;
+    case UNFINISHED_ROOM:
+        log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, the other nodes lack room; keys "
+                 "that only stopped nodes have miss until one of those is back");
+        return;
     case UNFINISHED_JOIN:
         log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, this node has not joined yet; "
                  "it exits like a crash");
@@ -394,8 +398,8 @@ restart_log(const struct membership_event *n)
         log_line(LOG_LEVEL_WARNING, "cluster: not all nodes are back with the same ring; serving "
                  "without them, and values from before the start may miss until they return");
     } else if (n->kind == MEMBERSHIP_BEHIND) {
-        log_line(LOG_LEVEL_WARNING, "cluster: other nodes ran on after this one, and have later "
-                 "values; its own at level all miss until they are back");
+        log_line(LOG_LEVEL_WARNING, "cluster: other nodes ran on after this one; its values at "
+                 "level all miss until those nodes are back");
     } else if (n->kind == MEMBERSHIP_LOST_WRITES) {
         log_line(LOG_LEVEL_WARNING, "cluster: a node that ran on after this one is gone or has "
                  "lost its files; dropping the values at level all that no other node confirms");

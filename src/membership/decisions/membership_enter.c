@@ -156,7 +156,8 @@ entered_step(struct membership *c, usec_t now)
         a = answer_get(c, now);
     }
     if (c->saved->was_out && a.worth[START_LAST][WRITE_LEVEL_ALL] == START_HIDDEN &&
-        c->start->awaited != 0 && membership_gone_since(c, c->start->awaited, now) != INT64_MAX) {
+        c->start->awaited.count > 0 &&
+        membership_gone_since(c, c->start->awaited.id[0], now) != INT64_MAX) {
         note_once(c, MEMBERSHIP_BEHIND, true);
     }
     loss_follow(c, &a);

@@ -264,17 +264,17 @@ entry_is_needless(const struct membership *c, const struct ring_entry *op)
            !cluster_member_is_witness(m.info);
 }
 
-static bool
-any_node_joins(const struct membership *c)
+static unsigned
+joining_count(const struct membership *c)
 {
+    unsigned count = 0;
+
     for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
         struct swim_member m;
 
-        if (membership_entry_is_joining(op) && membership_find_live(c, op->node, &m)) {
-            return true;
-        }
+        count += membership_entry_is_joining(op) && membership_find_live(c, op->node, &m);
     }
-    return false;
+    return count;
 }
 
 static usec_t
@@ -287,24 +287,31 @@ absent_since(struct membership *c, const struct ring_entry *op, usec_t now)
 }
 
 /* So that new nodes can join a minority, gives up those that it has missed for remove_dead_after.
+ * Those that have announced their stops go sooner, each for one new node.
  * With quorum keys it must not: those nodes may be granting locks behind a partition. */
 static void
 minority_step(struct membership *c, usec_t now)
 {
     usec_t after = SETTINGS_LIVE(c->settings->cluster.remove_dead_after);
+    unsigned newcomers = c->majority->state == MAJORITY_NO ? joining_count(c) : 0;
 
-    if (after == 0 || c->majority->state != MAJORITY_NO || c->view->quorum.is_used ||
-        c->life->stage != STOP_NONE || c->self.phase != PHASE_UP || !any_node_joins(c)) {
+    if (after == 0 || newcomers == 0 || c->view->quorum.is_used || c->life->stage != STOP_NONE ||
+        c->self.phase != PHASE_UP) {
         return;
     }
     /* All at once: with a majority, the others would count as primaries until their failover. */
     for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
         usec_t since = absent_since(c, op, now);
+        struct swim_member m;
 
-        if (since != INT64_MAX &&
-            !membership_is_due(c, since + after + restart_time(c, op->node), now)) {
+        if (since == INT64_MAX ||
+            membership_is_due(c, since + after + restart_time(c, op->node), now)) {
+            continue;
+        }
+        if (newcomers == 0 || !swim_member_find(c->swim, op->node, &m) || m.state != MEMBER_LEFT) {
             return;
         }
+        newcomers--;
     }
     for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
         if (absent_since(c, op, now) != INT64_MAX) {

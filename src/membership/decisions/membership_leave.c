@@ -191,7 +191,8 @@ entry_can_go(const struct membership *c)
         if (node_stays(c, &v->node[i])) {
             /* The ring could not go on without the last copies of quorum keys, or without votes. */
             bool is_needed = v->quorum.is_used && !v->orphans && membership_stopped_most_go_on(c) &&
-                             (has_last_copies(c) || !membership_majority_remains(c));
+                             (has_last_copies(c) || !membership_majority_remains(c) ||
+                              membership_stopped_yields_to_locks(c));
 
             return c->self.weight > 0
                        ? is_needed || !membership_stopped_stays(c, c->self.id, false)
@@ -244,8 +245,9 @@ last_offers_are_due(struct membership *c, usec_t now)
         return false;
     }
     if (c->view->keeps_keys) {
-        return (c->out.view_stale || (c->view->parts && c->work.parted != c->view->ring_number)) &&
-               transfer_awaits(c, UNFINISHED_OFFERS, now);
+        bool parts = c->view->parting.is_due && c->work.parted != c->view->ring_number;
+
+        return (c->out.view_stale || parts) && transfer_awaits(c, UNFINISHED_OFFERS, now);
     }
     if ((c->life->stage == STOP_DRAINING || c->view->orphans) && !c->leave->offers_last &&
         transfer_may_go_on(c, now)) {
@@ -463,6 +465,9 @@ leave_end(struct membership *c, usec_t now)
     }
     if (c->work.unacked > 0 && (membership_replicas(c) > 2 || c->life->stage == STOP_DRAINING)) {
         membership_anti_entropy_request(c, REASON_STOP_UNACKED, now);
+    }
+    if (c->view->parting.lacks_room) {
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_UNFINISHED, .change = UNFINISHED_ROOM);
     }
     membership_life_end(c, now);
     if (quorum_keys_need_entry(c)) { /* the others would give up a node that has left */

@@ -107,29 +107,39 @@ primaries_describe(const struct membership *c, struct start_question *q)
     q->others_went_on = membership_former_find_running(c) != NULL;
 }
 
-/* The node that membership_former_describe() returns. */
+/* What membership_former_describe() returns, and what those nodes do. */
 struct choice {
-    node_id id;
+    struct view_awaited nodes;
     enum start_presence presence;
 };
 
 static void
 member_add(struct start_question *q, const struct start_member *m, node_id id, struct choice *best)
 {
+    struct view_awaited *nodes = &best->nodes;
     bool is_awaited = id != 0 && m->presence != START_GONE && !(m->has_run_on && m->is_live) &&
                       (m->presence != START_SERVING || m->hides);
 
     start_plan_add(q, m);
-    if (is_awaited && (best->id == 0 || m->presence < best->presence)) {
-        *best = (struct choice){ id, m->presence };
+    if (is_awaited && (nodes->count == 0 || m->presence < best->presence)) {
+        *best = (struct choice){ .nodes = { .id = { id }, .count = 1 }, .presence = m->presence };
+    } else if (is_awaited && m->presence == START_ABSENT && nodes->count++ < VIEW_AWAITED_NAMED) {
+        nodes->id[nodes->count - 1] = id;
     }
 }
 
-node_id
+/* True if that node of the saved ring may have later writes than this node's last run. */
+static bool
+entry_is_awaited(const struct membership *c, const struct ring_entry *op, bool was_behind)
+{
+    return op && entry_is_placed(c, op) && (membership_entry_is_held(op) || !was_behind);
+}
+
+struct view_awaited
 membership_former_describe(const struct membership *c, struct start_question *q)
 {
     const struct saved_run_node *earlier = c->saved->run.awaited.items;
-    struct choice best = { .id = 0 };
+    struct choice best = { .presence = START_GONE };
 
     primaries_describe(c, q);
     for (const struct ring_entry *op = NULL; ring_entries_next(c->saved->rings.used, &op);) {
@@ -138,17 +148,19 @@ membership_former_describe(const struct membership *c, struct start_question *q)
 
             m.was_placed = true;
             m.has_served[START_LAST] = membership_entry_is_held(op);
-            member_add(q, &m, m.has_served[START_LAST] || !q->was_behind ? op->node : 0, &best);
+            member_add(q, &m, entry_is_awaited(c, op, q->was_behind) ? op->node : 0, &best);
         }
     }
     for (size_t i = 0; i < c->saved->run.awaited.count; i++) {
         struct start_member m = member_summarize(c, earlier[i].id, earlier[i].run);
+        const struct ring_entry *op = ring_entries_find(c->saved->rings.used, earlier[i].id);
+        bool is_named = m.presence == START_ABSENT && entry_is_awaited(c, op, q->was_behind);
 
         m.has_served[START_EARLIER] = true;
-        member_add(q, &m, earlier[i].id, &best);
+        member_add(q, &m, is_named ? 0 : earlier[i].id, &best);
     }
     for (const struct view_node *n = c->view->node; n < c->view->node + c->view->count; n++) {
         q->tally.lacks_live |= n->state >= MEMBER_DEAD && !n->is_superseded;
     }
-    return best.id;
+    return best.nodes;
 }

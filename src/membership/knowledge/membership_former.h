@@ -10,6 +10,6 @@
 const struct member_info *membership_former_find_running(const struct membership *c);
 /* True if the saved ring has a node that had ceased to serve. */
 bool membership_former_has_behind(const struct membership *c);
-/* Adds those nodes to the question. Returns one that may have later writes and does not serve,
- * if possible an absent one; 0 if there is none. */
-node_id membership_former_describe(const struct membership *c, struct start_question *q);
+/* Adds those nodes to the question. Returns those that may have later writes and do not serve. */
+struct view_awaited membership_former_describe(const struct membership *c,
+                                               struct start_question *q);

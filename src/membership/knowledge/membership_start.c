@@ -236,7 +236,7 @@ struct start_answer
 membership_start_ask(struct membership *c, struct start_progress progress, usec_t now)
 {
     struct start_question q = membership_start_question(c, now);
-    node_id awaited = membership_former_describe(c, &q);
+    struct view_awaited awaited = membership_former_describe(c, &q);
 
     q.has_entry = q.has_place ? q.has_entry : membership_self_entry(c) != NULL;
     q.is_marked = progress.is_marked && (q.stage == START_ENTERED || c->start->has_marked);
@@ -246,9 +246,9 @@ membership_start_ask(struct membership *c, struct start_progress progress, usec_
 
     usec_t until = a.hides_for != INT64_MAX ? now + a.hides_for : INT64_MAX;
 
-    c->out.view_stale |=
-        view_restored_has_doubts(&c->view->restored) &&
-        (awaited != c->view->restored.awaited || until != c->view->restored.hidden_until);
+    c->out.view_stale |= view_restored_has_doubts(&c->view->restored) &&
+                         (memcmp(&awaited, &c->view->restored.awaited, sizeof awaited) != 0 ||
+                          until != c->view->restored.hidden_until);
     c->start->awaited = awaited;
     c->start->hidden_until = until;
     if (a.valid_for != INT64_MAX) {
@@ -340,6 +340,7 @@ membership_start_instruct(const struct membership *c, struct view *v)
     r->marks = s->has_marked;
     r->awaited = s->awaited;
     r->hidden_until = s->hidden_until;
+    r->one_until = s->began + START_HIDES;
     r->serves_by = s->began + START_SECONDS * membership_scale_up(c, USEC_PER_SEC);
 }
 

@@ -32,8 +32,8 @@ struct membership_start {
     /* The restored records. */
     enum start_worth worth[START_TIERS][START_LEVELS];
     bool shows_one, is_judged; /* as in struct start_question */
-    node_id awaited;           /* a node for which some are hidden; 0: none */
-    usec_t hidden_until;       /* as in struct view_restored */
+    struct view_awaited awaited;
+    usec_t hidden_until; /* as in struct view_restored */
 };
 
 /* Call at the start, and again once the files are loaded. */

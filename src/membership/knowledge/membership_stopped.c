@@ -1,4 +1,5 @@
 #include "membership/knowledge/membership_stopped.h"
+#include "base/num.h"
 #include "membership/knowledge/membership_deadline.h"
 #include "membership/knowledge/membership_life.h"
 #include "membership/knowledge/membership_others.h"
@@ -50,34 +51,48 @@ orphans_growth_of(const struct view *v)
     return serving > 0 ? (1 + (double)orphaned / serving / share) / FILL_MAX : HUGE_VAL;
 }
 
-/* True if they can store all keys or those above level one, each pool within its reserve. This
- * node's fill stands for theirs. */
+/* In the following, this node's fill stands for that of the nodes that keep running. */
+static bool
+pool_outgrows_reserve(const struct store_pool_stats *p, double growth)
+{
+    return p->reserve_bytes > 0 &&
+           (double)(p->memory_bytes + p->flash_bytes) * growth > (double)p->reserve_bytes;
+}
+
+/* True if their memory holds all keys, or those above level one. */
+static bool
+memory_suffices(const struct membership *c, double growth, bool all_levels)
+{
+    const struct pools *pools = settings_pools(c->settings);
+    struct store_stats s = { .limit = 1 };
+    uint64_t bytes = 0;
+
+    if (c->node) {
+        store_get_stats(c->node->store, &s);
+    }
+    for (unsigned id = 0; c->node && pools && id < pools->id_count; id++) {
+        bytes += pools_is_at_one(pools, id) ? 0 : store_pool_stats(c->node->store, id).memory_bytes;
+    }
+    if (all_levels || SETTINGS_LIVE(c->settings->cluster.write_level) != WRITE_LEVEL_ONE) {
+        bytes = s.pages_bytes + s.table_bytes;
+    }
+    return growth < HUGE_VAL && (double)bytes * growth <= (double)s.limit;
+}
+
+/* The same, with each pool within its reserve. */
 static bool
 keys_have_room(const struct membership *c, double growth, bool all_levels)
 {
     const struct pools *pools = settings_pools(c->settings);
-    struct store_stats s = { .limit = 1 };
-    double bytes = 0;
 
     for (unsigned id = 0; c->node && pools && id < pools->id_count; id++) {
         struct store_pool_stats p = store_pool_stats(c->node->store, id);
-        double size = (double)(p.memory_bytes + p.flash_bytes);
 
-        if (!all_levels && pools_is_at_one(pools, id)) {
-            continue;
-        }
-        if (p.reserve_bytes > 0 && size * growth > (double)p.reserve_bytes) {
+        if ((all_levels || !pools_is_at_one(pools, id)) && pool_outgrows_reserve(&p, growth)) {
             return false;
         }
-        bytes += (double)p.memory_bytes;
     }
-    if (c->node) {
-        store_get_stats(c->node->store, &s);
-    }
-    if (all_levels || SETTINGS_LIVE(c->settings->cluster.write_level) != WRITE_LEVEL_ONE) {
-        bytes = (double)(s.pages_bytes + s.table_bytes);
-    }
-    return growth < HUGE_VAL && bytes * growth <= (double)s.limit;
+    return memory_suffices(c, growth, all_levels);
 }
 
 /* True if they can store all keys, and none of them has been full. */
@@ -123,15 +138,16 @@ census_take(const struct membership *c)
     return sum;
 }
 
-/* True if the nodes that stay are too few for any quorum key. A drain would leave them the only
- * copies, whereas most replicas can return after a shutdown, whichever machine fails to boot. */
+/* True if a shutdown in turn leaves too few nodes for any quorum key. A drain would leave them the
+ * only copies and votes, whereas most replicas can return, whichever machine fails to boot. Nodes
+ * that stop at once while others go on are a scale-down, and new machines may follow. */
 static bool
 quorum_needs_places(const struct membership *c)
 {
     struct census n = census_take(c);
 
     return c->view->quorum.is_used && c->view->quorum.owners_max == 0 && c->view->replicas > 2 &&
-           n.placed > 2 && 2 * n.staying <= c->view->replicas;
+           n.placed > 2 && n.down > 0 && 2 * n.staying <= c->view->replicas;
 }
 
 /* True if several nodes are stopped, or one has been absent since all were. A node that has lost
@@ -194,34 +210,81 @@ membership_stopped_most_go_on(const struct membership *c)
                                         keys_have_room(c, growth_of(c, c->view), false));
 }
 
+/* Returns when the other stops count as over, or INT64_MAX while the cluster starts. */
+static usec_t
+series_pauses_at(const struct membership *c)
+{
+    usec_t last_stop = 0;
+
+    for (const struct view_node *n = c->view->node; n < c->view->node + c->view->count; n++) {
+        if (n->in_ring && n->state >= MEMBER_DEAD && n->info.nonce == 0) {
+            return INT64_MAX;
+        }
+    }
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
+        if (m.info->weight > 0 && (m.state >= MEMBER_DEAD || m.info->phase == PHASE_DRAINING)) {
+            usec_t at = m.state >= MEMBER_DEAD ? m.since : c->swim_now;
+
+            last_stop = at > last_stop ? at : last_stop;
+        }
+    }
+    return last_stop + SERIES_PAUSE;
+}
+
+/* Returns when stopped nodes lose their places for the sake of quorum keys, or INT64_MAX. */
+static usec_t
+locks_prevail_at(const struct membership *c, bool without_self)
+{
+    return membership_ring_lacks_quorum(c, without_self) &&
+                   keys_have_room(c, growth_of(c, c->view), false)
+               ? series_pauses_at(c)
+               : INT64_MAX;
+}
+
+bool
+membership_stopped_yields_to_locks(const struct membership *c)
+{
+    return locks_prevail_at(c, true) <= c->swim_now;
+}
+
 usec_t
 membership_stopped_replaced_at(const struct membership *c, usec_t regular)
 {
     struct census n = census_take(c);
-    usec_t last_stop = 0;
 
-    if (2 * n.staying < n.placed) {
-        return INT64_MAX;
-    }
-    if (!membership_ring_lacks_quorum(c, false) ||
-        !keys_have_room(c, growth_of(c, c->view), false)) {
-        return regular;
-    }
-    for (const struct view_node *m = c->view->node; m < c->view->node + c->view->count; m++) {
-        if (m->in_ring && m->state >= MEMBER_DEAD && m->info.nonce == 0) {
-            return regular; /* the cluster is starting */
-        }
-        last_stop = m->state >= MEMBER_DEAD && m->since > last_stop ? m->since : last_stop;
-    }
-    return last_stop + SERIES_PAUSE < regular ? last_stop + SERIES_PAUSE : regular;
+    return 2 * n.staying < n.placed ? INT64_MAX : num_min_i64(locks_prevail_at(c, false), regular);
 }
 
-bool
-membership_stopped_parts(const struct membership *c, const struct view *v)
+void
+membership_stopped_instruct(const struct membership *c, struct view *v)
 {
-    return c->life->stage == STOP_KEEPING && !view_is_serving(v) && v->orphans && v->fallback &&
-           write_level_may_exceed_one(c->settings) &&
-           keys_have_room(c, orphans_growth_of(v), false);
+    const struct pools *pools = settings_pools(c->settings);
+
+    v->keeps_keys = !v->drains && membership_stopped_stays(c, c->self.id, false);
+    v->parting = (struct view_parting){ .lacks_room = false };
+    if (!v->keeps_keys || c->life->stage != STOP_KEEPING || view_is_serving(v) || !v->orphans ||
+        !v->fallback || !write_level_may_exceed_one(c->settings)) {
+        return;
+    }
+    struct census n = census_take(c);
+    double growth = orphans_growth_of(v);
+    bool has_memory = memory_suffices(c, growth, false);
+
+    for (unsigned id = 0; id < (pools ? pools->id_count : 1); id++) {
+        struct store_pool_stats p = { .items = 1 };
+
+        if (pools && pools_is_at_one(pools, id)) {
+            continue;
+        }
+        p = c->node && pools ? store_pool_stats(c->node->store, id) : p;
+        /* If most nodes go on, they get these keys anyway when they replace this one. */
+        bool fits = pool_outgrows_reserve(&p, growth) ? has_memory && 2 * n.staying > n.placed
+                                                      : has_memory || p.reserve_bytes > 0;
+
+        v->parting.pools[id / 64] |= (uint64_t)fits << id % 64;
+        v->parting.is_due |= fits;
+        v->parting.lacks_room |= !fits && p.items > 0;
+    }
 }
 
 uint64_t

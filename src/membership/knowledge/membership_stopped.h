@@ -3,7 +3,7 @@
  *
  * No node can tell a scale-down from the first stops of a shutdown. If the ring shrank with each,
  * the last nodes would evict what the disks have kept. So several stopped nodes keep their places
- * unless the others have room for their keys. They hand over the keys above level one if those fit,
+ * unless the others have room for their keys. They hand over each pool above level one that fits,
  * and are replaced later if most members go on serving.
  */
 #pragma once
@@ -17,7 +17,9 @@ bool membership_stopped_stays(const struct membership *c, node_id id, bool has_o
 bool membership_stopped_most_go_on(const struct membership *c);
 /* Returns when such a node is replaced, or INT64_MAX. regular: the end of rereplicate_after. */
 usec_t membership_stopped_replaced_at(const struct membership *c, usec_t regular);
-/* Returns view->parts for this node, which keeps its place. */
-bool membership_stopped_parts(const struct membership *c, const struct view *v);
+/* True if quorum keys would be refused only until that replacement, and no other stop is recent. */
+bool membership_stopped_yields_to_locks(const struct membership *c);
+/* Sets keeps_keys and parting of this node's view. */
+void membership_stopped_instruct(const struct membership *c, struct view *v);
 /* Returns the cluster_restart_bits() of this node's temporary stop; not 0 with a data directory. */
 uint64_t membership_stopped_restart_bits(const struct membership *c);

@@ -99,8 +99,7 @@ view_instruct(struct membership *c, struct view *v)
     v->is_foreign = c->complete->came_from != 0;
     v->will_return = membership_takeover_will_return(c);
     v->drains = c->life->stage == STOP_DRAINING;
-    v->keeps_keys = !v->drains && membership_stopped_stays(c, c->self.id, false);
-    v->parts = v->keeps_keys && membership_stopped_parts(c, v);
+    membership_stopped_instruct(c, v);
     membership_start_instruct(c, v);
     membership_coverage_instruct(c, v);
     membership_anti_entropy_instruct(c, v);

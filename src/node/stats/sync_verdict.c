@@ -73,7 +73,7 @@ lease_has_ended(const struct node *n, const struct view *v, usec_t now)
 static bool
 only_dead_can_verify(const struct view *v, const struct membership_progress *work)
 {
-    const struct view_node *awaited = view_find_node(v, v->restored.awaited);
+    const struct view_node *awaited = view_find_node(v, v->restored.awaited.id[0]);
 
     return work->all_hidden != 0 && v->restored.hidden_until == INT64_MAX && awaited != NULL &&
            awaited->state >= MEMBER_DEAD;

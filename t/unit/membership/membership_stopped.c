@@ -263,6 +263,49 @@ Test(membership_stopped, stop_that_leaves_too_few_nodes_for_a_quorum_keeps_its_p
     cr_expect(eq(int, quorum_status_of(world.node[1].view).keys, QUORUM_STATUS_SERVED));
 }
 
+Test(membership_stopped, new_nodes_replace_most_nodes_that_have_stopped_at_once)
+{
+    cluster_with_disks(3, "3", "quorum", false);
+    replace_late();
+    struct membership_out out;
+
+    membership_leave(world.node[0].control, false, world.now, &out);
+    obey(0, &out);
+    stop_cleanly(1, false);
+    pass(5 * SEC);
+    cr_assert(membership_has_left(world.node[0].control));
+    stop(0);
+    start_with_all_seeds(3);
+    start_with_all_seeds(4);
+    pass(10 * SEC);
+    agree(3, 3);
+    cr_expect(eq(int, quorum_status_of(world.node[4].view).keys, QUORUM_STATUS_SERVED));
+}
+
+Test(membership_stopped, minority_gives_up_stopped_nodes_when_as_many_new_ones_have_started)
+{
+    cluster_with_disks(3, "2", "all", true);
+    replace_late();
+    stop_in_turn(0, 2, SEC);
+    start_with_all_seeds(3);
+    pass(20 * SEC);
+    cr_expect(eq(uint, places(2), 3));
+    cr_expect(not(serving(3)), "two nodes would have to evict what the disks have kept");
+    start_with_all_seeds(4);
+    pass(10 * SEC);
+    agree(3, 3);
+}
+
+Test(membership_stopped, stop_some_time_after_a_scale_down_refuses_no_lock)
+{
+    cluster_with_disks(4, "2", "quorum", true);
+    replace_late();
+    stop_in_turn(0, 1, 10 * SEC);
+    stop_in_turn(1, 2, SEC);
+    agree(2, 2);
+    cr_expect(not(refuses_locks(3)));
+}
+
 /* Its quorum keys would be refused if it kept its place. */
 Test(membership_stopped, stop_is_a_drain_again_after_another_node_has_started)
 {
@@ -328,6 +371,7 @@ Test(membership_stopped, early_node_hides_its_records_until_the_later_ones_are_b
         stop_cleanly(0, false);
         start_with_all_seeds(0);
         pass(40 * SEC);
+        cr_expect(eq(u64, world.node[0].view->restored.awaited.count, 2), "%s", rows[k].why);
         cr_expect(serves_and_hides(0), "it still knows after a restart: %s", rows[k].why);
         start_with_all_seeds(1);
         start_with_all_seeds(2);
@@ -350,7 +394,7 @@ Test(membership_stopped, early_node_hides_for_the_last_replica_until_that_is_for
     start_with_all_seeds(1);
     pass(60 * SEC);
     cr_expect(serving(1) && serves_and_hides(0));
-    cr_expect(eq(u64, world.node[0].view->restored.awaited, id_of(2)));
+    cr_expect(eq(u64, world.node[0].view->restored.awaited.id[0], id_of(2)));
     forget(0, 2);
     pass(10 * SEC);
     agree(2, 2);

@@ -23,6 +23,15 @@ key_is_orphaned(const struct view *v, struct slice key, uint64_t hash)
     return !view_has_serving_owner(v, ring_position(v->ring, key, hash));
 }
 
+static bool
+key_has_room(const struct worker *w, struct slice key)
+{
+    const struct pools *pools = settings_pools(w->node->settings);
+    unsigned id = pools != NULL ? pools_id_of(pools, key) : POOLS_DEFAULT;
+
+    return (w->view->parting.pools[id / 64] >> id % 64 & 1) != 0;
+}
+
 static void
 record_offer(void *arg, const struct store_record *r)
 {
@@ -30,7 +39,7 @@ record_offer(void *arg, const struct store_record *r)
     const struct worker *w = s->p->worker;
     uint64_t hash = store_hash(r->key);
 
-    if (r->tombstone || worker_level_of(w, r->key) == WRITE_LEVEL_ONE ||
+    if (r->tombstone || worker_level_of(w, r->key) == WRITE_LEVEL_ONE || !key_has_room(w, r->key) ||
         !key_is_orphaned(w->view, r->key, hash) ||
         (!worker_has_value(w, r->key, hash) &&
          restored_worth(w->node, w->view, r) != START_TO_VERIFY)) {
@@ -51,7 +60,7 @@ parting_step(struct peers *p, usec_t now)
     struct parting *walk = &p->offers->parting;
     struct step s = { .p = p };
 
-    if (!v->parts || p->offers->flight > 0 || p->worker->node->parted == v->ring_number) {
+    if (!v->parting.is_due || p->offers->flight > 0 || p->worker->node->parted == v->ring_number) {
         return;
     }
     if (walk->ring_number != v->ring_number || walk->losses != p->offers->losses) {

@@ -13,6 +13,6 @@
 
 struct peers;
 
-/* Offers the next records if view->parts asks for that. Sets node.parted at the end. The first
+/* Offers the next records that view->parting names. Sets node.parted at the end. The first
  * worker. */
 void parting_step(struct peers *p, usec_t now);

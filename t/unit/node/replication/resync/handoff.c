@@ -1078,6 +1078,17 @@ Test(handoff, parting_node_gives_the_fallback_only_keys_above_level_one)
     }
 }
 
+Test(handoff, parting_node_keeps_a_pool_that_does_not_fit)
+{
+    begin_at("write_level=all");
+    put(PRIMARY, 150, 9);
+    m.lacks_room = true;
+    primary_parts();
+    pass(SEC);
+    cr_expect_eq(visible(OTHER), 0);
+    cr_expect_eq(m.node[PRIMARY].node->parted, m.node[PRIMARY].worker->view->ring_number);
+}
+
 Test(handoff_hidden, parting_node_keeps_a_hidden_record_to_itself)
 {
     restore_hidden(PRIMARY);
