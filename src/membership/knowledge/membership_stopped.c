@@ -17,19 +17,24 @@
 #define FRESH_GAP    (2 * USEC_PER_SEC)    /* nodes that first start within it are equally old */
 #define SERIES_GAP   (3600 * USEC_PER_SEC) /* a stop this long ago is not of the same shutdown */
 
-/* Returns by which factor the nodes that keep running would fill up with all keys. */
+/* Returns by which factor the nodes that keep running would fill up with all keys. A ring with
+ * fewer nodes than replicas has fewer copies. */
 static double
 growth_of(const struct membership *c, const struct view *v)
 {
     double all = 0, room = 0;
+    unsigned copies = 0, next_copies = 0;
 
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
         bool stops = n->info.id == c->self.id ? c->deadline->at != 0 : view_node_steps_down(n);
+        bool stays = n->in_next && n->state < MEMBER_DEAD && !stops;
 
         all += n->in_ring ? n->info.weight : 0;
-        room += n->in_next && n->state < MEMBER_DEAD && !stops ? FILL_MAX * n->info.weight : 0;
+        room += stays ? FILL_MAX * n->info.weight : 0;
+        copies += n->in_ring && n->info.weight > 0 && copies < v->replicas;
+        next_copies += stays && n->info.weight > 0 && next_copies < v->replicas;
     }
-    return room > 0 ? all / room : HUGE_VAL;
+    return room > 0 && copies > 0 ? all / copies * next_copies / room : HUGE_VAL;
 }
 
 /* The same if they get only the keys without a serving owner. */

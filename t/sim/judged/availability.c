@@ -1,9 +1,10 @@
 #include "availability.h"
 
-#define SECONDS(n)  ((n)*USEC_PER_SEC)
-#define SERVES      SECONDS(10) /* after a machine has come or gone, or a disk has begun to hang */
-#define ALL_WAITS   SECONDS(30) /* after a start, for an absent node that can have a newer value */
-#define REPLY_TAKES SECONDS(3)
+#define SECONDS(n)   ((n)*USEC_PER_SEC)
+#define SERVES       SECONDS(10) /* after a machine has come or gone, or a disk has begun to hang */
+#define ALL_WAITS    SECONDS(30) /* after a start, for an absent node that can have a newer value */
+#define REPLY_TAKES  SECONDS(3)
+#define SERIES_PAUSE SECONDS(5)
 
 bool
 availability_applies(enum failure f)
@@ -35,6 +36,14 @@ time_of(const struct call *c)
     return c->ended - REPLY_TAKES > began ? c->ended - REPLY_TAKES : began;
 }
 
+/* True if the first stop follows a scale-down so closely that both look like one shutdown. */
+static bool
+follows_stops(const struct judge *j, const struct episode *e)
+{
+    return e != j->scenario->episode && scenario_is_turnover(e[-1].failure) &&
+           e->began < e[-1].ended + SERIES_PAUSE;
+}
+
 static bool
 outage_allows_error(const struct judge *j, const struct episode *e, const struct call *c)
 {
@@ -43,6 +52,7 @@ outage_allows_error(const struct judge *j, const struct episode *e, const struct
 
     if (c->ended < e->second) { /* so far it is the stop of one node, which may be one of two */
         return c->door == e->victim ||
+               (level == LEVEL_QUORUM && e->replicas == 2 && follows_stops(j, e)) ||
                (scenario_count(e->members) == 2 && j->scenario->top_level == LEVEL_QUORUM &&
                 (level == LEVEL_QUORUM || c->verb >= VERB_PREFIX));
     }
