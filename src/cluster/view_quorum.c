@@ -352,16 +352,23 @@ view_quorum_may_be_refused(const struct view *v)
 }
 
 bool
+view_quorum_is_refused(const struct view *v)
+{
+    bool is = false;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        is |= n->serving && n->state < MEMBER_DEAD && (n->info.ring_ops & CLUSTER_REFUSES) != 0;
+    }
+    return is;
+}
+
+bool
 view_quorum_is_urgent(const struct view *v)
 {
     const struct view_quorum *q = &v->quorum;
-    bool is_urgent = v->orphans || v->restored.is_awaited ||
-                     (q->is_used && q->has_leases && !q->is_agreed && view_is_serving(v));
 
-    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        is_urgent |= n->serving && n->state < MEMBER_DEAD && (n->info.ring_ops & CLUSTER_REFUSES);
-    }
-    return is_urgent;
+    return v->orphans || v->restored.is_awaited || view_quorum_is_refused(v) ||
+           (q->is_used && q->has_leases && !q->is_agreed && view_is_serving(v));
 }
 
 bool

@@ -50,6 +50,8 @@ void view_quorum_drop_owned(uint64_t bits[VIEW_QUORUM_WORDS], const struct view 
 bool view_quorum_awaits(const struct view *v, bool has_disks);
 /* False if all serving nodes say that they own no orphaned group. A new node cannot tell. */
 bool view_quorum_may_be_refused(const struct view *v);
+/* True if a serving node says that it owns an orphaned group. */
+bool view_quorum_is_refused(const struct view *v);
 /* True if keys above level one may be refused or hidden until this node has compared them. */
 bool view_quorum_is_urgent(const struct view *v);
 /* True if resync_rate does not apply: clients may be waiting for the keys of this round. */

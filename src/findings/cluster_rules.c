@@ -355,6 +355,8 @@ node_check(struct finding_list *l, const struct survey *s)
 
         finding_list_add(l, awaits ? FINDING_quorum_orphaned : FINDING_quorum_resyncs, 0, "%s",
                          s->absent);
+    } else if (quorum == FINDING_quorum_few_nodes || quorum == FINDING_quorum_few_replicas) {
+        finding_list_add(l, quorum, 0, "%s", s->away > 0 ? s->absent : "see magpiectl nodes");
     } else if (quorum != FINDINGS) {
         finding_list_add(l, quorum, 0, "%s", s->voters[0] ? s->voters : "see magpiectl ring");
     }

@@ -73,9 +73,9 @@ restart_time(const struct membership *c, node_id id)
     return swim_member_find(c->swim, id, &m) ? cluster_member_restart_time(m.info) : 0;
 }
 
-/* True if more new nodes want to join than nodes are being replaced. A former member has files. */
-static bool
-newcomer_needs_place(const struct membership *c)
+/* Counts the new nodes that want to join, less those being replaced. A former member has files. */
+static int
+newcomers_without_place(const struct membership *c)
 {
     int balance = 0;
 
@@ -89,7 +89,7 @@ newcomer_needs_place(const struct membership *c)
         balance += op->state == RING_JOINING && membership_find_live(c, op->node, &m) &&
                    m.info->first_run >= m.info->nonce;
     }
-    return balance > 0;
+    return balance;
 }
 
 /* Returns when the keys of a node that has been deposed get other owners. */
@@ -111,7 +111,7 @@ depose_step(struct membership *c, usec_t now)
 {
     usec_t after = SETTINGS_LIVE(c->settings->cluster.rereplicate_after);
     int leaves_orphans = -1; /* not known yet */
-    bool has_newcomer = !c->quorum->holds_ring && newcomer_needs_place(c);
+    bool has_newcomer = !c->quorum->holds_ring && newcomers_without_place(c) > 0;
 
     if (!membership_majority_decides(c, now) || c->self.phase == PHASE_JOINING) {
         return;
@@ -264,17 +264,17 @@ entry_is_needless(const struct membership *c, const struct ring_entry *op)
            !cluster_member_is_witness(m.info);
 }
 
-static unsigned
-joining_count(const struct membership *c)
+static bool
+any_node_joins(const struct membership *c)
 {
-    unsigned count = 0;
-
     for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
         struct swim_member m;
 
-        count += membership_entry_is_joining(op) && membership_find_live(c, op->node, &m);
+        if (membership_entry_is_joining(op) && membership_find_live(c, op->node, &m)) {
+            return true;
+        }
     }
-    return count;
+    return false;
 }
 
 static usec_t
@@ -293,12 +293,13 @@ static void
 minority_step(struct membership *c, usec_t now)
 {
     usec_t after = SETTINGS_LIVE(c->settings->cluster.remove_dead_after);
-    unsigned newcomers = c->majority->state == MAJORITY_NO ? joining_count(c) : 0;
 
-    if (after == 0 || newcomers == 0 || c->view->quorum.is_used || c->life->stage != STOP_NONE ||
-        c->self.phase != PHASE_UP) {
+    if (after == 0 || c->majority->state != MAJORITY_NO || c->view->quorum.is_used ||
+        c->life->stage != STOP_NONE || c->self.phase != PHASE_UP || !any_node_joins(c)) {
         return;
     }
+    int newcomers = newcomers_without_place(c);
+
     /* All at once: with a majority, the others would count as primaries until their failover. */
     for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
         usec_t since = absent_since(c, op, now);
@@ -308,7 +309,7 @@ minority_step(struct membership *c, usec_t now)
             membership_is_due(c, since + after + restart_time(c, op->node), now)) {
             continue;
         }
-        if (newcomers == 0 || !swim_member_find(c->swim, op->node, &m) || m.state != MEMBER_LEFT) {
+        if (newcomers <= 0 || !swim_member_find(c->swim, op->node, &m) || m.state != MEMBER_LEFT) {
             return;
         }
         newcomers--;

@@ -304,7 +304,7 @@ membership_slow_stays_out(struct membership *c, usec_t now)
     if (membership_is_due(c, c->slow->slow_at + c->slow->pause, now)) {
         return false;
     }
-    c->slow->is_needed = view_quorum_is_urgent(c->view) ||
+    c->slow->is_needed = view_quorum_is_refused(c->view) ||
                          !(c->slow->is_for_device ? keys_have_other_owners(c) : ring_can_spare(c));
     return !c->slow->is_needed;
 }

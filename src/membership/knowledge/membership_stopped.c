@@ -17,24 +17,19 @@
 #define FRESH_GAP    (2 * USEC_PER_SEC)    /* nodes that first start within it are equally old */
 #define SERIES_GAP   (3600 * USEC_PER_SEC) /* a stop this long ago is not of the same shutdown */
 
-/* Returns by which factor the nodes that keep running would fill up with all keys. A ring with
- * fewer nodes than replicas has fewer copies. */
+/* Returns by which factor the nodes that keep running would fill up with all keys. */
 static double
 growth_of(const struct membership *c, const struct view *v)
 {
     double all = 0, room = 0;
-    unsigned copies = 0, next_copies = 0;
 
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
         bool stops = n->info.id == c->self.id ? c->deadline->at != 0 : view_node_steps_down(n);
-        bool stays = n->in_next && n->state < MEMBER_DEAD && !stops;
 
         all += n->in_ring ? n->info.weight : 0;
-        room += stays ? FILL_MAX * n->info.weight : 0;
-        copies += n->in_ring && n->info.weight > 0 && copies < v->replicas;
-        next_copies += stays && n->info.weight > 0 && next_copies < v->replicas;
+        room += n->in_next && n->state < MEMBER_DEAD && !stops ? FILL_MAX * n->info.weight : 0;
     }
-    return room > 0 && copies > 0 ? all / copies * next_copies / room : HUGE_VAL;
+    return room > 0 ? all / room : HUGE_VAL;
 }
 
 /* The same if they get only the keys without a serving owner. */
@@ -143,16 +138,16 @@ census_take(const struct membership *c)
     return sum;
 }
 
-/* True if a shutdown in turn leaves too few nodes for any quorum key. A drain would leave them the
- * only copies and votes, whereas most replicas can return, whichever machine fails to boot. Nodes
- * that stop at once while others go on are a scale-down, and new machines may follow. */
+/* True if the nodes that stay are too few for any quorum key. A drain would leave them the only
+ * copies and votes, whereas most replicas can return after a shutdown, whichever machine fails to
+ * boot. New nodes cannot take these votes too: they could not tell that return from a cut. */
 static bool
 quorum_needs_places(const struct membership *c)
 {
     struct census n = census_take(c);
 
     return c->view->quorum.is_used && c->view->quorum.owners_max == 0 && c->view->replicas > 2 &&
-           n.placed > 2 && n.down > 0 && 2 * n.staying <= c->view->replicas;
+           n.placed > 2 && 2 * n.staying <= c->view->replicas;
 }
 
 /* True if several nodes are stopped, or one has been absent since all were. A node that has lost
@@ -227,7 +222,8 @@ series_pauses_at(const struct membership *c)
         }
     }
     for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
-        if (m.info->weight > 0 && (m.state >= MEMBER_DEAD || m.info->phase == PHASE_DRAINING)) {
+        if (m.info->weight > 0 &&
+            (m.state >= MEMBER_DEAD || cluster_member_restart_time(m.info) > 0)) {
             usec_t at = m.state >= MEMBER_DEAD ? m.since : c->swim_now;
 
             last_stop = at > last_stop ? at : last_stop;

@@ -293,7 +293,8 @@ turnover_draw(struct draft *d, struct episode *e)
     order_draw(d, e, d->members, pick(r, 2) == 0 ? most : 1 + pick(r, most));
     e->gone = e->victims;
     e->starts_first = pick(r, 2) == 0 || count == 2; /* else half of the replicas would be gone */
-    e->at_once = 1 + (pick(r, 3) == 0 && (e->starts_first || count > 4 || !d->scenario->is_full));
+    e->at_once = 1 + (pick(r, 3) == 0 &&
+                      (e->starts_first || count > 4 || d->scenario->top_level < LEVEL_QUORUM));
     e->pace = (usec_t)pick(r, pick(r, 2) == 0 ? 2000 : 12000) * USEC_PER_MSEC;
 }
 

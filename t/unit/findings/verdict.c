@@ -79,6 +79,7 @@ static const struct {
     { "quorum_resyncs", .head = "quorum refused,orphaned 0.0002,dead 0" },
     { "quorum_unconfirmed", .head = "quorum refused,epoch_pending yes" },
     { "quorum_few_replicas", .head = "quorum refused,orphaned 0.0000" },
+    { "quorum_few_replicas stopped", "(n1)", "quorum refused", .n1 = "state left" },
     { "quorum_waits", .head = "quorum waiting" },
     { "clocks_differ", "by up to 1 m 00 s", .head = "clock_skew -60" },
     { "keys_differ", .head = "keys_behind 1" },

@@ -263,23 +263,22 @@ Test(membership_stopped, stop_that_leaves_too_few_nodes_for_a_quorum_keeps_its_p
     cr_expect(eq(int, quorum_status_of(world.node[1].view).keys, QUORUM_STATUS_SERVED));
 }
 
-Test(membership_stopped, new_nodes_replace_most_nodes_that_have_stopped_at_once)
+Test(membership_stopped, most_nodes_that_stop_at_once_keep_their_votes)
 {
-    cluster_with_disks(3, "3", "quorum", false);
-    replace_late();
     struct membership_out out;
 
+    cluster_with_disks(3, "3", "quorum", false);
+    replace_late();
     membership_leave(world.node[0].control, false, world.now, &out);
     obey(0, &out);
     stop_cleanly(1, false);
-    pass(5 * SEC);
     cr_assert(membership_has_left(world.node[0].control));
     stop(0);
-    start_with_all_seeds(3);
-    start_with_all_seeds(4);
+    stop_in_turn(2, 3, 0);
+    start_with_all_seeds(0);
+    start_with_all_seeds(1);
     pass(10 * SEC);
-    agree(3, 3);
-    cr_expect(eq(int, quorum_status_of(world.node[4].view).keys, QUORUM_STATUS_SERVED));
+    cr_expect(eq(int, quorum_status_of(world.node[1].view).keys, QUORUM_STATUS_SERVED));
 }
 
 Test(membership_stopped, minority_gives_up_stopped_nodes_when_as_many_new_ones_have_started)
