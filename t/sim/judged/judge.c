@@ -69,6 +69,25 @@ ran_apart(const struct judge *j, const struct episode *outage, const struct call
     return c->ended > from && c->began - MET < outage->together;
 }
 
+/* True if a sole seed without files may have been a cluster of its own, which removes no record. */
+static bool
+ran_on_empty_seed(const struct judge *j, const struct call *f)
+{
+    const struct episode *e = episode_of(j, scenario_is_outage, f);
+
+    return e != NULL && e->failure == FAILURE_WIPED && e->wiped == 1 &&
+           (j->scenario->seeds == SEEDS_FIRST || j->scenario->seeds == SEEDS_SOLE) &&
+           (f->door == 0 || f->door == SCENARIO_GATEWAY) && f->ended > e->alone &&
+           f->began < e->together;
+}
+
+/* A short time to live counts as over at once. */
+static bool
+may_have_expired(const struct call *by, const struct call *c)
+{
+    return by->ttl > 0 && (by->ttl < 10 || by->began + SECONDS(by->ttl) - TTL_BLUR <= c->ended);
+}
+
 /* True if a reply has to show the effect of an earlier call. */
 static bool
 must_show(const struct judge *j, const struct call *earlier, const struct call *c)
@@ -78,6 +97,11 @@ must_show(const struct judge *j, const struct call *earlier, const struct call *
     const struct episode *early = episode_of(j, scenario_is_outage, c);
 
     if (earlier->outcome != OUTCOME_OK || !precedes(earlier, c) || may_be_unsent(j, earlier)) {
+        return false;
+    }
+    if (ran_on_empty_seed(j, earlier) &&
+        (earlier->verb >= VERB_PREFIX || earlier->verb == VERB_DELETE ||
+         may_have_expired(earlier, c))) {
         return false;
     }
     if (level == LEVEL_QUORUM) {
@@ -398,13 +422,6 @@ may_be_out_of_reach(const struct judge *j, const struct call *write, const struc
     }
     return level == LEVEL_ONE &&
            episode_find(j, loses_cold_keys, write->began - UNSENT, until) != NULL;
-}
-
-/* A short time to live counts as over at once. */
-static bool
-may_have_expired(const struct call *by, const struct call *c)
-{
-    return by->ttl > 0 && (by->ttl < 10 || by->began + SECONDS(by->ttl) - TTL_BLUR <= c->ended);
 }
 
 /* Returns a write that the call has to find; NULL if it may miss. */
