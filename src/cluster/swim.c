@@ -13,6 +13,7 @@ swim_config_defaults(struct swim_config *c)
         .probe_interval = 400 * USEC_PER_MSEC,
         .probe_timeout = 200 * USEC_PER_MSEC,
         .silence = 650 * USEC_PER_MSEC,
+        .pause = 6 * USEC_PER_SEC,
         .gossip_interval = 100 * USEC_PER_MSEC,
         .sync_interval = 15 * USEC_PER_SEC,
         .rejoin_interval = 10 * USEC_PER_SEC,
@@ -220,6 +221,7 @@ packet_step(struct swim *s, const struct swim_event *ev)
     if (ev->from == swim_self(s)->info->id) {
         return;
     }
+    swim_pause_heard(s);
     swim_silence_heard(s, ev->from);
     for (size_t i = 0; i < ev->count; i++) {
         const struct gossip_message *m = &ev->message[i];
@@ -359,6 +361,7 @@ event_step(struct swim *s, const struct swim_event *ev)
         packet_step(s, ev);
         break;
     case SWIM_STATE:
+        swim_pause_heard(s);
         state_step(s, ev);
         break;
     case SWIM_TCP_ACK:
@@ -371,6 +374,7 @@ event_step(struct swim *s, const struct swim_event *ev)
         swim_silence_begin(s, ev->id);
         break;
     case SWIM_CALL_REFUSED:
+        swim_pause_heard(s);
         swim_refused(s, ev->id);
         break;
     case SWIM_SEED:
@@ -408,6 +412,7 @@ sleep_notice(struct swim *s)
         s->resumed_at = s->now;
         suspicion_shift(&s->suspicions, late);
         swim_probe_shift(s, late);
+        s->pause.asked_at += s->pause.asked_at != 0 ? late : 0;
     }
 }
 
@@ -422,6 +427,7 @@ wake_reckon(const struct swim *s)
     }
     wake = num_min_i64(wake, swim_probe_wake(s));
     wake = num_min_i64(wake, swim_silence_wake(s));
+    wake = num_min_i64(wake, swim_pause_wake(s));
     wake = num_min_i64(wake, swim_sync_wake(s));
     return wake < s->now ? s->now : wake;
 }
@@ -468,6 +474,7 @@ swim_step(struct swim *s, const struct swim_event *ev, usec_t now, struct swim_o
     room_trim(s);
     sleep_notice(s);
     event_step(s, ev);
+    swim_pause_run(s);
     swim_judge(s);
     swim_probe_run(s);
     swim_refused_run(s);

@@ -13,6 +13,7 @@
  * enough, because that node's own firewall may cause it. In a cluster of two, a retry counts.
  *
  * A member that is silent on a data link is dead after config.silence, if helpers confirm that.
+ * A node that hears no member at all suspects none for config.pause: its network may have paused.
  * A member that announces CLUSTER_UNREACHABLE is dead at once, and does not refute that.
  *
  * Id conflicts: a later run (greater nonce) at another address is rejected, unless the earlier one
@@ -37,6 +38,7 @@ struct swim_config {
     usec_t   probe_interval;       /* 400 ms (wan: x 5) */
     usec_t   probe_timeout;        /* 200 ms; at most half of the interval */
     usec_t   silence;              /* 650 ms: from SWIM_PEER_SILENT to the death */
+    usec_t   pause;                /* 6 s: the longest pause of the network; 0: none is assumed */
     usec_t   gossip_interval;      /* 100 ms */
     usec_t   sync_interval;        /* 15 s: push/pull; longer above 32 members */
     usec_t   rejoin_interval;      /* 10 s, +-50 % */
@@ -150,6 +152,9 @@ struct swim *swim_new(const struct swim_config *config, usec_t now);
 void swim_free(struct swim *s);
 /* Fails only with ERR_NOMEM. *out is valid even then, with the part that succeeded. */
 err_t swim_step(struct swim *s, const struct swim_event *ev, usec_t now, struct swim_out *out);
+
+/* Reports when a gateway has last reached this node; 0: never. Takes effect in the next step. */
+void swim_note_gateway(struct swim *s, usec_t heard_at);
 
 /* How a member's previous process ended. */
 enum swim_exit {

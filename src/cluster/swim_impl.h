@@ -8,6 +8,7 @@
  * - swim_sync.c: seeds, push/pull, retrying dead members
  * - swim_refused.c: failure detection by refused connections
  * - swim_silence.c: failure detection by silent data links
+ * - swim_pause.c: no verdicts during a pause of the network
  *
  * Tested in t/unit/cluster/swim.c.
  */
@@ -77,6 +78,13 @@ struct swim_silence {
     bool     has_two;    /* nacks came from different helpers, or from a witness */
 };
 
+/* The silence of all members. */
+struct swim_pause {
+    usec_t asked_at;   /* the first ping since a member was last heard; 0: none */
+    usec_t gateway_at; /* see swim_note_gateway() */
+    bool   is_on;      /* it has suspended a verdict */
+};
+
 /* An indirect ping for another node. */
 struct relay {
     uint32_t            seq;  /* of our ping */
@@ -116,6 +124,7 @@ struct swim {
     usec_t             relay_at;  /* the first deadline among them */
     struct swim_silence silence[SILENCES_MAX];
     size_t             silence_count;
+    struct swim_pause  pause;
 
     usec_t             gossip_phase; /* no_haste: rounds are at multiples of the interval from it */
     usec_t             gossip_last;  /* time of the last round */
@@ -244,8 +253,20 @@ void swim_silence_begin(struct swim *s, node_id id);
 void swim_silence_heard(struct swim *s, node_id id);
 /* Handles an ACK or NACK. */
 void swim_silence_answer(struct swim *s, const struct gossip_message *m, node_id from);
+/* Makes all watches repeat their last rounds. */
+void swim_silence_repeat(struct swim *s);
 void swim_silence_run(struct swim *s);
 usec_t swim_silence_wake(const struct swim *s);
+
+/* -- swim_pause.c ------------------------------------------------------------------------------ */
+
+/* Call for each probe and each round of a watch, and for each sign that the network works. */
+void swim_pause_ask(struct swim *s);
+void swim_pause_heard(struct swim *s);
+/* True if a verdict that is due must wait, because the network may have paused. */
+bool swim_pause_holds(struct swim *s);
+void swim_pause_run(struct swim *s);
+usec_t swim_pause_wake(const struct swim *s);
 
 /* -- swim_sync.c ------------------------------------------------------------------------------- */
 

@@ -11,6 +11,7 @@ probe_begin(struct swim *s, struct probe *p, const struct member *m)
     struct draft *d = swim_draft(s, &m->info->addr, GOSSIP_PING);
 
     assert(p->phase == PROBE_FREE && member_is_here(m));
+    swim_pause_ask(s);
     *p = (struct probe){
         .phase = PROBE_DIRECT,
         .seq = ++s->seq,
@@ -125,6 +126,9 @@ probe_fail(struct swim *s, struct probe *p)
     uint16_t index = member_table_find(&s->table, p->id);
 
     p->phase = PROBE_FREE;
+    if (swim_pause_holds(s)) {
+        return;
+    }
     if (index != MEMBER_TABLE_NONE && !s->leaving) {
         swim_update_suspect(s, p->id, member_incarnation(&s->table.at[index]),
                             swim_self(s)->info->id);
@@ -298,6 +302,7 @@ swim_heard(struct swim *s, node_id id, bool on_link)
 {
     uint16_t index = member_table_find(&s->table, id);
 
+    swim_pause_heard(s);
     if (index != MEMBER_TABLE_NONE && on_link) {
         s->table.at[index].heard = (uint32_t)(s->now >> 10);
     }

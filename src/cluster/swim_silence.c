@@ -112,6 +112,7 @@ silence_ask(struct swim *s, const struct swim_silence *w, const struct member *m
     struct probe  p = { .seq = w->seq, .id = w->id };
     struct draft *d = swim_draft(s, &m->info->addr, GOSSIP_PING);
 
+    swim_pause_ask(s);
     if (d != NULL) {
         d->seq = w->seq;
         d->id = w->id;
@@ -122,6 +123,22 @@ silence_ask(struct swim *s, const struct swim_silence *w, const struct member *m
     }
     if (w->rounds % TCP_EVERY == 1) {
         swim_ask_by_tcp(s, m);
+    }
+}
+
+static void
+silence_rewind(struct swim_silence *w)
+{
+    if (w->rounds > ROUNDS - ROUNDS_AGAIN) {
+        w->rounds = w->nack_round = ROUNDS - ROUNDS_AGAIN;
+    }
+}
+
+void
+swim_silence_repeat(struct swim *s)
+{
+    for (size_t i = 0; i < s->silence_count; i++) {
+        silence_rewind(&s->silence[i]);
     }
 }
 
@@ -137,8 +154,8 @@ silence_round(struct swim *s, struct swim_silence *w)
         member_incarnation(m) != w->incarnation) {
         return false;
     }
-    if (s->now - w->round_at > round_time(s) && w->rounds > ROUNDS - ROUNDS_AGAIN) {
-        w->rounds = w->nack_round = ROUNDS - ROUNDS_AGAIN;
+    if (s->now - w->round_at > round_time(s) || (w->rounds >= ROUNDS && swim_pause_holds(s))) {
+        silence_rewind(w);
     }
     if (w->rounds >= ROUNDS && member_can(m->info, CAN_PAUSES) &&
         silence_is_confirmed(s, w)) {

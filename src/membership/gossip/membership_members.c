@@ -1,6 +1,7 @@
 #include "membership/gossip/membership_members.h"
 #include "membership/gossip/membership_send.h"
 #include "membership/knowledge/membership_life.h"
+#include "node/core/node.h"
 
 #include <string.h>
 
@@ -93,6 +94,9 @@ membership_swim_step(struct membership *c, const struct swim_event *ev, usec_t n
     struct swim_out out = { 0 };
 
     c->swim_now = now;
+    if (c->node) {
+        swim_note_gateway(c->swim, atomic_load(&c->node->gateway_heard_at));
+    }
     if (swim_step(c->swim, ev, now, &out)) {
         metric_add(c->metrics, M_MALLOC_FAILS, 1);
     }

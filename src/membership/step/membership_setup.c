@@ -1,6 +1,7 @@
 /*
  * membership_setup.c - creates and frees a membership.
  */
+#include "base/num.h"
 #include "membership/decisions/membership_self.h"
 #include "membership/knowledge/membership_rings.h"
 #include "membership/step/membership_view.h"
@@ -51,6 +52,7 @@ swim_make(struct membership *c, usec_t now)
     s.probe_interval = membership_scale(c, s.probe_interval);
     s.probe_timeout = membership_scale(c, s.probe_timeout);
     s.silence = membership_scale_up(c, s.silence);
+    s.pause = num_min_i64(s.pause, membership_scale(c, s.pause));
     s.gossip_interval = membership_scale(c, s.gossip_interval);
     s.sync_interval = membership_scale(c, s.sync_interval);
     s.rejoin_interval = membership_scale(c, s.rejoin_interval);

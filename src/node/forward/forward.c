@@ -347,7 +347,9 @@ request_may_wait(struct request *r, usec_t now)
     usec_t deadline = overload_renew(r);
 
     if (deadline > now) {
-        joiners_fail(r, RPL_PEER_TIMEOUT);
+        if (!overload_holds(r)) {
+            joiners_fail(r, RPL_PEER_TIMEOUT);
+        }
         link_renew(l, r, deadline);
     }
     return deadline > now;

@@ -59,6 +59,7 @@ forward_retry_start(struct request *r, usec_t at)
     for (; joiners; joiners = next) { /* coalesced requests are retried separately */
         next = joiners->join_next;
         joiners->kind = REQUEST_COMMANDS;
+        joiners->deadline = overload_renew(joiners);
         forward_retry_start(joiners, at);
     }
     forward_pull_rewind(r, true);
@@ -293,6 +294,9 @@ forward_retry_step(struct peers *p, usec_t now)
     p->retrying_at = now + LOOK_EVERY;
     for (; r; r = next) {
         next = r->next;
+        if (network_pause_lasts(p)) {
+            r->deadline = overload_renew(r);
+        }
         if (!request_may_retry(r, now)) {
             forward_fail(r, RPL_PEER_DOWN);
             continue;

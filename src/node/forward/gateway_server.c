@@ -152,6 +152,7 @@ gateway_server_ping(struct client *d, struct gateway_server *s, const struct pee
         apps_note(d, slice_from(body, len), &value);
         report_note(d, s, &value);
     }
+    atomic_store_explicit(&d->worker->node->gateway_heard_at, d->worker->now, memory_order_relaxed);
     watch_end(s);
     if (!p) {
         return true;

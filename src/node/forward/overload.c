@@ -80,6 +80,15 @@ overload_network_wait_is_over(struct client *client)
     return client->is_overdue || (!gives_up && find_lagging(client) == NULL);
 }
 
+/* Clients that give up during a pause of the network do not show an overload. */
+static bool
+client_outlasts_pause(const struct client *client)
+{
+    const struct worker *w = client->worker;
+
+    return network_pause_holds(w->peers) && w->buffers.level < BUFFER_CRITICAL;
+}
+
 enum overload_verdict
 overload_admit(struct client *client, const struct command *c, uint16_t node)
 {
@@ -115,7 +124,7 @@ overload_admit(struct client *client, const struct command *c, uint16_t node)
         client->is_overdue = false;
         return OVERLOAD_RUN;
     }
-    if (overload_may_refuse(c) && fair_queue_refuses(client)) {
+    if (overload_may_refuse(c) && !client_outlasts_pause(client) && fair_queue_refuses(client)) {
         metric_add(&w->metrics, M_OVERLOAD_REFUSED, 1);
         overload_log_add(client, charge.bytes, l != NULL ? l->node : 0, l == NULL, true);
         if (c->has_value) {
@@ -168,14 +177,31 @@ request_follows_kept(const struct request *r)
     return false;
 }
 
+static bool
+request_is_needed(const struct request *r)
+{
+    bool is_congested = r->link ? link_is_congested(r->link) : network_pause_lasts(r->peers);
+
+    return r->kind == REQUEST_COMMANDS && r->block != NULL && is_congested &&
+           (request_must_run(r) || request_follows_kept(r));
+}
+
+bool
+overload_holds(const struct request *r)
+{
+    bool is_awaited = r->joiners != NULL || (r->deferred.client && !r->deferred.client->is_gone);
+
+    return is_awaited &&
+           (r->link ? network_pause_holds_link(r->link) : network_pause_holds(r->peers));
+}
+
 usec_t
 overload_renew(struct request *r)
 {
     const struct worker *w = r->peers->worker;
     usec_t later = w->now + SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
 
-    r->is_kept = r->kind == REQUEST_COMMANDS && r->block != NULL && w->now - r->asked < KEEP_MAX &&
-                 link_is_congested(r->link) && (request_must_run(r) || request_follows_kept(r));
+    r->is_kept = w->now - r->asked < KEEP_MAX && (overload_holds(r) || request_is_needed(r));
     return r->is_kept && later > r->deadline ? later : r->deadline;
 }
 

@@ -12,7 +12,8 @@
  *
  * A refused command is not executed. A delete, and a write without a reply, are never
  * refused: the client would leave an outdated value behind. On a congested link (link.h) they
- * also outlast timeouts, an open circuit breaker and reconnects.
+ * also outlast timeouts, an open circuit breaker and reconnects. In a pause of the network
+ * (network_pause.h) all links count as congested, and the other commands are kept too.
  *
  * All calls: the worker's thread, with a view. Tested in t/unit/node/forward/overload.c and
  * t/sim/overload.c.
@@ -41,7 +42,9 @@ bool overload_network_wait_is_over(struct client *client);
 
 /* True if the command is to be queued on a link that admits no others. */
 bool overload_keeps(const struct link *l, const struct command *c);
-/* Decides whether a request of r->link is kept, and notes that in it. Returns its next deadline. */
+/* True if a client waits for the request, and a pause of the network holds it. */
+bool overload_holds(const struct request *r);
+/* Decides whether a request is kept, and notes that in it. Returns its next deadline. */
 usec_t overload_renew(struct request *r);
 
 /* Blocks another node's link, and returns true, while its command's copy would overflow the queue

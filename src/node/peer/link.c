@@ -106,7 +106,7 @@ link_is_congested(const struct link *l)
 {
     const struct worker *w = l->peers->worker;
 
-    return (w->now < l->congested_until ||
+    return (w->now < l->congested_until || network_pause_affects(l) ||
             (!l->is_refused && overload_log_input_max(w->node, NULL, w->now) > 0)) &&
            !l->is_gone;
 }
@@ -138,9 +138,9 @@ link_allow(struct link *l, usec_t now)
         return false;
     }
     if (l->state != LINK_UP) {
-        return l->failures == 0 || link_may_be_replaced(l, now);
+        return network_pause_holds_link(l) || l->failures == 0 || link_may_be_replaced(l, now);
     }
-    return breaker_allow(&l->breaker, now);
+    return breaker_allow(&l->breaker, now) || network_pause_holds_link(l);
 }
 
 void
@@ -538,6 +538,7 @@ link_up(struct link *l, uint64_t nonce, usec_t now)
     l->is_full = false; /* it may be another process */
     l->heard = now;
     l->news_good = true;
+    network_pause_heard(l->peers, now);
     if (l->breaker.state == BREAKER_OPEN && l->failures > 0) {
         l->breaker = (struct breaker){ .since = now }; /* the peer was down, not slow */
     }

@@ -294,8 +294,8 @@ link_note_delay(struct link *l, usec_t since, usec_t heard)
         l->congested_until = heard + LINK_CONGESTED_FOR;
     }
 }
-/* True if the peer has lately answered late, or clients flood this node's network. Timeouts then
- * mean overload, because a node that is dead, frozen or cut off does not answer at all. */
+/* True if the peer has lately answered late, or this node's network is flooded or has paused.
+ * A timeout then does not mean that the peer has failed. */
 bool link_is_congested(const struct link *l);
 
 /* Returns how long its oldest copy is overdue; 0 or less if none is. */

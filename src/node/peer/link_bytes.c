@@ -71,6 +71,7 @@ link_rx(struct link *l, size_t n, usec_t now)
     struct peer_frame f;
 
     zones_count(l, M_CROSS_ZONE_IN, n);
+    network_pause_heard(l->peers, now);
     recvbuf_received(&l->in, l->peers->rx, n);
     while (l->in.rest.len > 0) {
         f.type = 0; /* until the header is complete */

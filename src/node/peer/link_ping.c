@@ -14,6 +14,7 @@
 #define REPORT_LINKS 16u /* the same for the reporter, until it is as slow as the other workers */
 #define PROBE_WAIT   USEC_PER_SEC       /* for the pong while the circuit breaker is open */
 #define PONG_WAIT    (2 * USEC_PER_SEC) /* for input after another ping; at least peer_timeout */
+#define PAUSE_WAIT   (7 * USEC_PER_SEC) /* TCP retransmits after 6.2 s, and next after 12.6 s */
 
 usec_t
 link_ping_interval(const struct peers *p)
@@ -91,12 +92,28 @@ link_ping_give_up_time(const struct peers *p)
     return link_ping_interval(p) + pong_wait(p);
 }
 
+/* True if a new connection would have to repeat commands or the parts of a value. */
+static bool
+link_carries_commands(const struct link *l)
+{
+    const struct request *r = l->first;
+
+    while (r && request_has_records(r) && !r->in_parts) {
+        r = r->next;
+    }
+    return r || l->paused;
+}
+
 /* Returns when the unanswered ping times out. Other input shows that the pong is only queued. */
 static usec_t
 pong_deadline(const struct link *l)
 {
-    return (l->heard > l->pinged ? l->heard : l->pinged) + 1 +
-           (l->breaker.state == BREAKER_OPEN ? PROBE_WAIT : pong_wait(l->peers));
+    usec_t wait = l->breaker.state == BREAKER_OPEN ? PROBE_WAIT : pong_wait(l->peers);
+
+    if (network_pause_affects(l) && wait < PAUSE_WAIT && link_carries_commands(l)) {
+        wait = PAUSE_WAIT;
+    }
+    return (l->heard > l->pinged ? l->heard : l->pinged) + 1 + wait;
 }
 
 void

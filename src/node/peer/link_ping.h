@@ -4,7 +4,8 @@
  * A worker pings all its links in rounds, idle or not. A pong proves for a short time that the link
  * works, and carries the peer's reports for node/stats/sync_verdict.h and node/stats/survival.h. A
  * connection that stays silent is replaced: after a network fault, TCP's backoff would keep it
- * silent for longer.
+ * silent for longer. But in a pause of the network (network_pause.h), TCP gets 7 s to deliver the
+ * commands under way, because a retry cannot always tell whether its command has run.
  *
  * The worker's thread, unless noted. Tested in t/unit/node/stats/sync_verdict.c.
  */

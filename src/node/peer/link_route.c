@@ -378,7 +378,7 @@ report_step(struct link *l, usec_t now)
     if (r->waits_since == 0 || r->run != n->info.nonce ||
         (l->peers->worker->node->overload.reconnects_until - now > USEC_PER_SEC &&
          now < l->peers->lossy_until) ||
-        r->waits_since < peers_awake_since(l->peers, now)) {
+        network_pause_lasts(l->peers) || r->waits_since < peers_awake_since(l->peers, now)) {
         r->waits_since = now;
         r->run = n->info.nonce;
     }

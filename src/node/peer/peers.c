@@ -434,13 +434,14 @@ turns_step(struct peers *p, usec_t now)
     struct worker *w = p->worker;
     bool is_stalled = now - w->fair.stalled_at <= LINK_SILENCE;
     bool has_waiters = w->fair.first || worker_first_blocked(w, BLOCKED_NETWORK);
+    usec_t limit =
+        is_stalled ? SETTINGS_LIVE(w->node->settings->cluster.peer_timeout) : link_timeout(w);
 
     blocked_end_all(w, BLOCKED_LINK);
     if (has_waiters && now - p->expired_at >= TURNS_LOOK) {
         p->expired_at = now;
         atomic_store_explicit(&w->node->overload.waited_at, now, memory_order_relaxed);
-        fair_queue_expire(w, is_stalled ? SETTINGS_LIVE(w->node->settings->cluster.peer_timeout)
-                                        : link_timeout(w));
+        fair_queue_expire(w, network_pause_holds(p) ? INT64_MAX : limit);
     }
     if (has_waiters) {
         peers_look_soon(p);
@@ -500,6 +501,7 @@ peers_tick(struct peers *p, usec_t now)
     p->ticked_at = now;
     p->ping_at = is_round ? now + link_ping_pause(p) : p->ping_at;
     p->due = p->first && p->ping_at < now + TICK_IDLE ? p->ping_at : now + TICK_IDLE;
+    network_pause_step(p, now);
     if (is_round) {
         peers_shrink_requests(p);
         replyq_pool_shrink(&p->worker->replyq);

@@ -16,6 +16,7 @@
 #include "cluster/agreement.h"
 #include "cluster/view.h"
 #include "node/peer/link.h"
+#include "node/peer/network_pause.h"
 #include "store/replica/kept_values.h"
 #include "types/gateway_report.h"
 #include "types/sync_fault.h"
@@ -140,6 +141,7 @@ struct peers {
     usec_t            resumed_at;  /* the first one after a pause of this worker */
     usec_t            all_fail_since; /* 0: a link works; link_route_watch_self() */
     usec_t            due;         /* when peers_tick() is to be called */
+    struct network_pause pause;
     struct link_pace_totals pace;
     struct peers_gateways gateways;
     struct peers_gateway  gateway;

@@ -91,6 +91,13 @@ replacement_is_near(const struct worker *w, const struct command *c)
     return 2 * live > v->replicas || (is_recent && v->quorum.owners_max != 0);
 }
 
+/* Returns the verdict on a command that has waited its time for a lease or a replica. */
+static enum quorum_verdict
+overdue_verdict(const struct worker *w)
+{
+    return network_pause_holds(w->peers) ? QUORUM_WAIT : QUORUM_REFUSE;
+}
+
 enum quorum_verdict
 quorum_check(const struct worker *w, const struct command *c)
 {
@@ -98,9 +105,11 @@ quorum_check(const struct worker *w, const struct command *c)
     bool has_replicas = replicas_suffice(w, c);
     unsigned group;
 
-    if (isolation_lacks_seeds(w->view) ||
-        (!has_replicas && (!q->has_leases || !replacement_is_near(w, c)))) {
+    if (isolation_lacks_seeds(w->view)) {
         return QUORUM_REFUSE;
+    }
+    if (!has_replicas && (!q->has_leases || !replacement_is_near(w, c))) {
+        return overdue_verdict(w);
     }
     if (!q->has_leases) {
         return w->view->minority && w->view->replicas > 1 ? QUORUM_REFUSE : QUORUM_SERVE;
@@ -110,10 +119,10 @@ quorum_check(const struct worker *w, const struct command *c)
         return QUORUM_REFUSE;
     }
     if (!lease_lasts(w, lease_until(w))) {
-        return q->lacks_lease || q->is_overdue ? QUORUM_REFUSE : QUORUM_WAIT;
+        return q->lacks_lease || q->is_overdue ? overdue_verdict(w) : QUORUM_WAIT;
     }
     if (!view_quorum_has(q->agreed, group)) {
-        return q->is_overdue ? QUORUM_REFUSE : QUORUM_WAIT;
+        return q->is_overdue ? overdue_verdict(w) : QUORUM_WAIT;
     }
     return has_replicas ? QUORUM_SERVE : QUORUM_WAIT;
 }
@@ -198,7 +207,7 @@ quorum_write_check(const struct worker *w, const struct quorum_write *write)
     if (lease_lasts(w, lease_until(w)) && (!write->is_skipped || q->is_agreed)) {
         return QUORUM_SERVE;
     }
-    return q->lacks_lease || q->is_overdue ? QUORUM_REFUSE : QUORUM_WAIT;
+    return q->lacks_lease || q->is_overdue ? overdue_verdict(w) : QUORUM_WAIT;
 }
 
 bool

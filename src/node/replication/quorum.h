@@ -13,7 +13,8 @@
 
 enum quorum_verdict {
     QUORUM_SERVE,
-    QUORUM_WAIT, /* a lease, the end of another one, or a replica is expected within a second */
+    QUORUM_WAIT, /* a lease, the end of another one, or a replica is expected within a second,
+                    or after a pause of the network */
     QUORUM_REFUSE,
 };
 

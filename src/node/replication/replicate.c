@@ -569,13 +569,16 @@ void
 replicate_expire(struct link *l, struct request *r, usec_t now)
 {
     usec_t timeout = SETTINGS_LIVE(l->peers->worker->node->settings->cluster.peer_timeout);
+    bool is_held = network_pause_holds_link(l);
 
-    replica_wait_acked(r, REPLICA_FAILED); /* the replica may still apply it */
-    frame_values_drop(r);                        /* pinned items cannot be evicted */
+    if (!is_held) {
+        replica_wait_acked(r, REPLICA_FAILED); /* the replica may still apply it */
+        frame_values_drop(r);                  /* pinned items cannot be evicted */
+    }
     if (r->kind == REQUEST_RECORDS) {
         invalidation_add_frame(l, r);
     }
-    link_renew(l, r, now + 4 * timeout);
+    link_renew(l, r, now + (is_held ? timeout : 4 * timeout));
 }
 
 /* True if the flush_all that refused the records applies here too, so that nothing is lost. */

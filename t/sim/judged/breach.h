@@ -1,7 +1,7 @@
 /*
  * breach.h - ends the run at a broken promise, unless t/sim/broken_promises.def lists it.
  *
- * A wrong value always ends the run. So does an outdated one, unless a split could explain it.
+ * A wrong or outdated value always ends the run.
  */
 #pragma once
 #include "ledger.h"
@@ -12,7 +12,6 @@
 enum symptom {
     SYMPTOM_FAILS,  /* a command gets an error, a late reply or none */
     SYMPTOM_MISSES, /* a key misses that was written before its end */
-    SYMPTOM_SPLITS, /* replies are as in a split: keys miss, and the sides differ */
 };
 
 struct breach_row {

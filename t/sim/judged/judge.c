@@ -93,7 +93,7 @@ static bool
 must_show(const struct judge *j, const struct call *earlier, const struct call *c)
 {
     enum level level = judge_level(j, c->key);
-    const struct episode *split = episode_of(j, j->splits, c), *end;
+    const struct episode *split = episode_of(j, scenario_splits, c), *end;
     const struct episode *early = episode_of(j, scenario_is_outage, c);
 
     if (earlier->outcome != OUTCOME_OK || !precedes(earlier, c) || may_be_unsent(j, earlier)) {
@@ -168,7 +168,7 @@ is_binding(const struct judge *j, const struct call *write, const struct call *c
 static bool
 flush_was_refused(const struct judge *j, const struct call *f)
 {
-    const struct episode *e = episode_of(j, j->splits, f);
+    const struct episode *e = episode_of(j, scenario_splits, f);
 
     return f->outcome == OUTCOME_ERROR && e != NULL &&
            (e->failure == FAILURE_SPLIT || e->failure == FAILURE_REJECT) &&
@@ -236,7 +236,7 @@ static const char *
 bumps_judge(const struct judge *j, const struct call *write, const struct call *c)
 {
     bool is_exact = judge_level(j, c->key) == LEVEL_QUORUM ||
-                    (episode_find(j, j->splits, write->began, c->ended) == NULL &&
+                    (episode_find(j, scenario_splits, write->began, c->ended) == NULL &&
                      (judge_level(j, c->key) == LEVEL_ALL ||
                       episode_find(j, undoes_level_one, write->began, c->ended) == NULL));
     int least = 0, most = 0;
@@ -294,12 +294,12 @@ may_expire_early(const struct judge *j, const struct call *touch, const struct c
 static bool
 miss_may_have_touched(const struct judge *j, const struct call *touch, const struct call *c)
 {
-    const struct episode *split = episode_of(j, j->splits, touch);
+    const struct episode *split = episode_of(j, scenario_splits, touch);
 
     return touch->outcome == OUTCOME_MISS &&
            (touch->verb == VERB_GAT ||
             (split != NULL && touch->began <= split->began &&
-             split == episode_of(j, j->splits, c) && judge_level(j, c->key) != LEVEL_QUORUM));
+             split == episode_of(j, scenario_splits, c) && judge_level(j, c->key) != LEVEL_QUORUM));
 }
 
 /* True if the expiry time is that of the last touch, or of a call that may count as the last. */
@@ -408,7 +408,7 @@ may_linger(const struct judge *j, const struct call *open, const struct call *la
 static bool
 may_be_out_of_reach(const struct judge *j, const struct call *write, const struct call *c)
 {
-    const struct episode *split = episode_of(j, j->splits, c);
+    const struct episode *split = episode_of(j, scenario_splits, c);
     enum level level = judge_level(j, c->key);
     /* A reserved key has its copies, however rarely it is read. */
     usec_t until = is_reserved(j, write) ? write->ended + UNSENT : c->ended;
@@ -442,7 +442,7 @@ write_to_find(const struct judge *j, const struct call *c)
         if (write == NULL) {
             may_be_gone |= w->verb == VERB_DELETE || (may_have_run(w) && may_have_expired(w, c)) ||
                            (w->outcome == OUTCOME_MISS && w->verb >= VERB_TOUCH &&
-                            (w->verb != VERB_GAT || episode_of(j, j->splits, w) != NULL));
+                            (w->verb != VERB_GAT || episode_of(j, scenario_splits, w) != NULL));
             write = is_store(w) && is_binding(j, w, c) ? w : NULL;
         }
     }
@@ -470,24 +470,6 @@ reply_judge(struct judge *j, const struct call *c)
     return c->outcome == OUTCOME_OK && c->value != 0 ? value_judge(j, c) : NULL;
 }
 
-static bool
-splits_or_pauses(enum failure f)
-{
-    return scenario_splits(f) || f == FAILURE_SWITCH_PAUSES;
-}
-
-/* True if the reply would be right had a pause of the switch been a split, and that is listed. */
-static bool
-split_is_listed(struct judge *j, const struct call *c)
-{
-    j->splits = splits_or_pauses;
-
-    bool is_right = reply_judge(j, c) == NULL;
-
-    j->splits = scenario_splits;
-    return is_right && breach_is_listed(j->scenario, SYMPTOM_SPLITS, LEVEL_ONE, 0, c->ended);
-}
-
 const char *
 judge_call(struct judge *j, const struct call *c)
 {
@@ -500,6 +482,5 @@ judge_call(struct judge *j, const struct call *c)
     }
     j->reads++;
     j->exact += write_to_find(j, c) != NULL;
-    wrong = reply_judge(j, c);
-    return wrong != NULL && !split_is_listed(j, c) ? wrong : NULL;
+    return reply_judge(j, c);
 }

@@ -13,7 +13,6 @@
 typedef bool failure_test(enum failure f);
 
 struct judge {
-    failure_test *splits; /* the failures that count as a split */
     const struct ledger *ledger;
     const struct scenario *scenario;
     const struct machines *machines;

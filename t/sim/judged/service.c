@@ -149,9 +149,7 @@ failure_is_listed(const struct judge *j, const struct call *c)
     if (e == NULL) {
         return false;
     }
-    /* A hiccup has an end. After a pause of the switch, quorum keys also wait for a resync. */
-    bool is_within = c->began - RETURNED < e->ended ||
-                     (level == LEVEL_QUORUM && e->failure == FAILURE_SWITCH_PAUSES);
+    bool is_within = c->began - RETURNED < e->ended; /* a hiccup has an end */
 
     return is_within && breach_is_listed(j->scenario, SYMPTOM_FAILS, level, c->began, c->ended);
 }

@@ -295,8 +295,7 @@ void
 workload_init(struct workload *w, struct testbed *t)
 {
     *w = (struct workload){ .testbed = t, .doors = SCENARIO_GATEWAY + 1 };
-    w->judge = (struct judge){ .splits = scenario_splits,
-                               .ledger = &w->ledger,
+    w->judge = (struct judge){ .ledger = &w->ledger,
                                .scenario = t->scenario,
                                .machines = &t->machines,
                                .flashed_at = &t->world.flashed_at };

@@ -1,0 +1,154 @@
+#include "node/peer/network_pause.h"
+#include "node/peer/link_ping.h"
+#include "node/peer/peers.h"
+
+#define ANSWER_WAIT (250 * USEC_PER_MSEC) /* for a pong */
+#define HOLD_TIME   (10 * USEC_PER_SEC)
+#define RECOVERY    (4 * USEC_PER_SEC) /* TCP retransmits after 3.0 s, and next after 6.2 s */
+#define PINGS_MAX   3u                 /* in one step */
+
+static bool
+is_reporter(const struct peers *p)
+{
+    return p->worker->index == LINK_PING_REPORTER;
+}
+
+/* since: the start of the silence, or 0 if it has ended. */
+static void
+pause_set(struct peers *p, usec_t since, usec_t until)
+{
+    struct node *n = p->worker->node;
+
+    p->pause.until = until;
+    if (is_reporter(p)) {
+        atomic_store_explicit(&n->unheard_since, since, memory_order_relaxed);
+        atomic_store_explicit(&n->paused_until, until, memory_order_relaxed);
+    }
+}
+
+/* Returns the link to the i-th node of the view if that should answer, else NULL. */
+static struct link *
+live_link(const struct peers *p, unsigned i)
+{
+    bool is_live = p->at[i] != NULL && p->worker->view->node[i].state < MEMBER_DEAD;
+
+    return is_live && !p->at[i]->is_refused ? p->at[i] : NULL;
+}
+
+static bool
+is_unanswered(const struct peers *p, usec_t now)
+{
+    return p->pause.asked_at != 0 && now - p->pause.asked_at >= ANSWER_WAIT;
+}
+
+/* The backoff of a dial says nothing about a network that has just returned. */
+static void
+links_redial(struct peers *p, usec_t now)
+{
+    for (unsigned i = 0; i < p->at_count; i++) {
+        struct link *l = live_link(p, i);
+
+        if (l != NULL && l->state == LINK_DOWN) {
+            l->dial_at = now;
+        }
+    }
+    peers_wake_by(p, now);
+}
+
+void
+network_pause_heard(struct peers *p, usec_t now)
+{
+    if (__builtin_expect(is_unanswered(p, now), 0)) {
+        pause_set(p, 0, now + RECOVERY);
+        links_redial(p, now);
+    }
+    p->pause.heard_at = now;
+    p->pause.asked_at = 0;
+}
+
+static bool
+link_waits_in_vain(const struct link *l, usec_t now)
+{
+    return (l->first != NULL && now - l->moved_at >= LINK_SILENCE) ||
+           (l->pinged != 0 && now - l->pinged >= LINK_SILENCE) ||
+           (l->state != LINK_UP && l->stood);
+}
+
+/* Pings idle links. All workers of all gateways may do so at once, so they choose different ones. */
+static void
+links_ask(struct peers *p, usec_t now)
+{
+    unsigned sent = 0;
+
+    for (unsigned k = 0; k < p->at_count && sent < PINGS_MAX; k++) {
+        struct link *l = live_link(p, (p->origin % p->at_count + k) % p->at_count);
+
+        if (l != NULL && l->state == LINK_UP && l->pinged == 0) {
+            link_ping_send(l, now);
+            sent++;
+        }
+    }
+}
+
+void
+network_pause_step(struct peers *p, usec_t now)
+{
+    struct network_pause *s = &p->pause;
+    bool has_peer = false, waits = false;
+
+    if (now - s->heard_at < LINK_SILENCE) {
+        return;
+    }
+    for (unsigned i = 0; i < p->at_count; i++) {
+        const struct link *l = live_link(p, i);
+
+        has_peer |= l != NULL;
+        waits |= l != NULL && link_waits_in_vain(l, now);
+    }
+    if (!has_peer) { /* the silence has an explanation */
+        s->asked_at = 0;
+        pause_set(p, 0, 0);
+        return;
+    }
+    s->asked_at = s->asked_at == 0 && waits ? now : s->asked_at;
+    if (s->asked_at == 0) {
+        return;
+    }
+    links_ask(p, now);
+    if (!is_unanswered(p, now)) {
+        peers_wake_by(p, s->asked_at + ANSWER_WAIT);
+        return;
+    }
+    usec_t since = atomic_load_explicit(&p->worker->node->unheard_since, memory_order_relaxed);
+
+    since = since != 0 && since < s->asked_at ? since : s->asked_at;
+    pause_set(p, since, since + HOLD_TIME);
+}
+
+bool
+network_pause_lasts(const struct peers *p)
+{
+    const struct worker *w = p->worker;
+
+    return w->now < p->pause.until ||
+           w->now < atomic_load_explicit(&w->node->paused_until, memory_order_relaxed);
+}
+
+bool
+network_pause_holds(const struct peers *p)
+{
+    return p != NULL && network_pause_lasts(p) &&
+           !SETTINGS_LIVE(p->worker->node->settings->chosen[SETTING_peer_timeout]);
+}
+
+bool
+network_pause_affects(const struct link *l)
+{
+    return network_pause_lasts(l->peers) && !l->is_refused && !l->is_gone;
+}
+
+bool
+network_pause_holds_link(const struct link *l)
+{
+    return network_pause_affects(l) && network_pause_holds(l->peers);
+}

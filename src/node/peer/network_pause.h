@@ -1,0 +1,46 @@
+/*
+ * network_pause.h - notices that a process hears no node at all, so that its commands wait.
+ *
+ * TCP carries memcached's clients over a short outage of the network. A miss or an error in its
+ * place would do lasting harm: applications end sessions, and never repeat a quiet delete.
+ *
+ * A worker that waits in vain, and has heard nothing on any link, pings a few other nodes. If none
+ * answers, the network has paused. The links then count as congested, so node/forward/overload.h
+ * keeps deletes and quiet writes. All other commands are kept too, unless the operator has set
+ * peer_timeout. The same holds for the replies that wait for a replica or a lease.
+ *
+ * That ends after 10 s of silence, or 4 s after the first answer: TCP doubles the time between
+ * retransmissions, so the other links may take that long. A node that refuses connections is never
+ * waited for. An idle worker notices a pause late, so the first worker tells the others.
+ *
+ * All calls: the worker's thread. Tested in t/unit/node/peer/network_pause.c and
+ * t/scenarios/network_pauses.py.
+ */
+#pragma once
+#include "base/clock.h"
+
+#include <stdbool.h>
+
+struct link;
+struct peers;
+
+/* Of one worker. Zeroed: there is no pause. */
+struct network_pause {
+    usec_t heard_at; /* the last input on any link */
+    usec_t asked_at; /* the first pings after that; 0: none were needed */
+    usec_t until;    /* the end of the wait; in the past if there is none */
+};
+
+/* Call for each input on a link, and for each new connection. */
+void network_pause_heard(struct peers *p, usec_t now);
+/* Sends the pings, and begins the pause. Call first in peers_tick(). */
+void network_pause_step(struct peers *p, usec_t now);
+
+/* True during a pause, and while the links recover from it. */
+bool network_pause_lasts(const struct peers *p);
+/* True if, besides, commands wait beyond peer_timeout. p may be NULL. */
+bool network_pause_holds(const struct peers *p);
+/* True if the pause lasts, and may be why this link is silent. */
+bool network_pause_affects(const struct link *l);
+/* True if both hold: the link's requests do not time out. */
+bool network_pause_holds_link(const struct link *l);
