@@ -13,7 +13,6 @@ swim_config_defaults(struct swim_config *c)
         .probe_interval = 400 * USEC_PER_MSEC,
         .probe_timeout = 200 * USEC_PER_MSEC,
         .silence = 650 * USEC_PER_MSEC,
-        .pause = 6 * USEC_PER_SEC,
         .gossip_interval = 100 * USEC_PER_MSEC,
         .sync_interval = 15 * USEC_PER_SEC,
         .rejoin_interval = 10 * USEC_PER_SEC,

@@ -29,6 +29,7 @@
 
 #define SWIM_AWARENESS_MAX 7
 #define SWIM_SEEDS_MAX     256
+#define SWIM_GATEWAY_GAP   (4 * USEC_PER_SEC) /* a gateway pings each of two nodes every 2 s */
 
 struct swim;
 
@@ -38,7 +39,7 @@ struct swim_config {
     usec_t   probe_interval;       /* 400 ms (wan: x 5) */
     usec_t   probe_timeout;        /* 200 ms; at most half of the interval */
     usec_t   silence;              /* 650 ms: from SWIM_PEER_SILENT to the death */
-    usec_t   pause;                /* 6 s: the longest pause of the network; 0: none is assumed */
+    usec_t   pause;                /* 0: the longest pause of the network that it outlasts */
     usec_t   gossip_interval;      /* 100 ms */
     usec_t   sync_interval;        /* 15 s: push/pull; longer above 32 members */
     usec_t   rejoin_interval;      /* 10 s, +-50 % */

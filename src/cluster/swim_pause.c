@@ -12,8 +12,7 @@
  */
 #include "cluster/swim_impl.h"
 
-#define GATEWAY_GAP  (4 * USEC_PER_SEC) /* a gateway pings each of two nodes every 2 s */
-#define SUSPECTS_MAX 16u                /* each one will have to refute; probes find the others */
+#define SUSPECTS_MAX 16u /* each one will have to refute; probes find the others */
 
 void
 swim_pause_ask(struct swim *s)
@@ -21,14 +20,14 @@ swim_pause_ask(struct swim *s)
     s->pause.asked_at = s->pause.asked_at != 0 ? s->pause.asked_at : s->now;
 }
 
-/* True unless only the death of the single peer can be told, or has been. */
+/* True if helpers or gateways would have been heard after the death of a single member. */
 static bool
 silence_may_be_local(const struct swim *s)
 {
     const struct swim_pause *p = &s->pause;
 
     return swim_peers(s) > 1 || (p->gateway_at != 0 && p->gateway_at <= p->asked_at &&
-                                 p->asked_at - p->gateway_at < GATEWAY_GAP);
+                                 p->asked_at - p->gateway_at < SWIM_GATEWAY_GAP);
 }
 
 bool

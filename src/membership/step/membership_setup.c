@@ -15,6 +15,8 @@
 /* The first incarnation is the start time in this unit, so that it exceeds those of the previous
  * run. Each announcement takes one, and a node makes a few in its first second. */
 #define INCARNATION_UNIT (USEC_PER_SEC / 16)
+/* A pause of 5 s declares no node dead, and the last node of a cluster serves within 10 s. */
+#define NETWORK_PAUSE (6 * USEC_PER_SEC)
 /* Seeds asked at once. The first few may all be in a site that has just lost its locks. */
 #define EAGER_QUORUM 32u
 
@@ -52,7 +54,7 @@ swim_make(struct membership *c, usec_t now)
     s.probe_interval = membership_scale(c, s.probe_interval);
     s.probe_timeout = membership_scale(c, s.probe_timeout);
     s.silence = membership_scale_up(c, s.silence);
-    s.pause = num_min_i64(s.pause, membership_scale(c, s.pause));
+    s.pause = num_min_i64(NETWORK_PAUSE, membership_scale(c, NETWORK_PAUSE));
     s.gossip_interval = membership_scale(c, s.gossip_interval);
     s.sync_interval = membership_scale(c, s.sync_interval);
     s.rejoin_interval = membership_scale(c, s.rejoin_interval);

@@ -46,6 +46,10 @@ forward_error_reply(struct worker *w, const struct command *c, enum reply_code w
 {
     bool loud = forward_reports_error(w, c);
 
+    /* After a long silence of all nodes, the client of a delete has probably given up. */
+    if (!overload_may_refuse(c) && (c->quiet || network_pause_is_overdue(w->peers))) {
+        metric_add(&w->metrics, M_FORWARD_DROPPED, 1);
+    }
     why = why == RPL_PEER_DOWN ? gateway_inbox_explain(&w->node->inbox, why) : why;
     *r = (struct reply){ .code = loud ? why : RPL_MISS };
     metric_add(&w->metrics, loud ? M_FORWARD_ERRORS : M_FORWARD_MISSES, 1);

@@ -1,4 +1,5 @@
 #include "node/peer/network_pause.h"
+#include "cluster/swim.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
 
@@ -74,7 +75,7 @@ link_waits_in_vain(const struct link *l, usec_t now)
            (l->state != LINK_UP && l->stood);
 }
 
-/* Pings idle links. All workers of all gateways may do so at once, so they choose different ones. */
+/* Pings idle links. Many gateways may do so at once, so each worker begins at another one. */
 static void
 links_ask(struct peers *p, usec_t now)
 {
@@ -90,11 +91,23 @@ links_ask(struct peers *p, usec_t now)
     }
 }
 
+/* Begins or prolongs the pause. */
+static void
+pause_begin(struct peers *p)
+{
+    usec_t since = atomic_load_explicit(&p->worker->node->unheard_since, memory_order_relaxed);
+
+    since = since != 0 && since < p->pause.asked_at ? since : p->pause.asked_at;
+    pause_set(p, since, since + HOLD_TIME);
+}
+
 void
 network_pause_step(struct peers *p, usec_t now)
 {
     struct network_pause *s = &p->pause;
-    bool has_peer = false, waits = false;
+    usec_t gateway_at = atomic_load(&p->worker->node->gateway_heard_at);
+    unsigned live = 0;
+    bool waits = false;
 
     if (now - s->heard_at < LINK_SILENCE) {
         return;
@@ -102,27 +115,31 @@ network_pause_step(struct peers *p, usec_t now)
     for (unsigned i = 0; i < p->at_count; i++) {
         const struct link *l = live_link(p, i);
 
-        has_peer |= l != NULL;
+        live += l != NULL;
         waits |= l != NULL && link_waits_in_vain(l, now);
     }
-    if (!has_peer) { /* the silence has an explanation */
+    if (live == 0) { /* the silence has an explanation */
         s->asked_at = 0;
         pause_set(p, 0, 0);
         return;
     }
-    s->asked_at = s->asked_at == 0 && waits ? now : s->asked_at;
+    bool needs_gateway = live == 1 && !p->worker->view->is_gateway;
+    bool has_gateway = gateway_at != 0 && now - gateway_at < SWIM_GATEWAY_GAP;
+
+    if (s->asked_at == 0 && waits && (!needs_gateway || has_gateway)) {
+        s->asked_at = now;
+    }
     if (s->asked_at == 0) {
         return;
     }
     links_ask(p, now);
-    if (!is_unanswered(p, now)) {
+    if (needs_gateway && gateway_at > s->asked_at) {
+        pause_set(p, 0, s->until < now + RECOVERY ? s->until : now + RECOVERY);
+    } else if (is_unanswered(p, now)) {
+        pause_begin(p);
+    } else {
         peers_wake_by(p, s->asked_at + ANSWER_WAIT);
-        return;
     }
-    usec_t since = atomic_load_explicit(&p->worker->node->unheard_since, memory_order_relaxed);
-
-    since = since != 0 && since < s->asked_at ? since : s->asked_at;
-    pause_set(p, since, since + HOLD_TIME);
 }
 
 bool
@@ -139,6 +156,12 @@ network_pause_holds(const struct peers *p)
 {
     return p != NULL && network_pause_lasts(p) &&
            !SETTINGS_LIVE(p->worker->node->settings->chosen[SETTING_peer_timeout]);
+}
+
+bool
+network_pause_is_overdue(const struct peers *p)
+{
+    return p != NULL && is_unanswered(p, p->worker->now) && !network_pause_lasts(p);
 }
 
 bool

@@ -13,6 +13,9 @@
  * retransmissions, so the other links may take that long. A node that refuses connections is never
  * waited for. An idle worker notices a pause late, so the first worker tells the others.
  *
+ * A node with a single peer assumes a pause only if its gateways have fallen silent too, as
+ * cluster/swim_pause.c does.
+ *
  * All calls: the worker's thread. Tested in t/unit/node/peer/network_pause.c and
  * t/scenarios/network_pauses.py.
  */
@@ -40,7 +43,9 @@ void network_pause_step(struct peers *p, usec_t now);
 bool network_pause_lasts(const struct peers *p);
 /* True if, besides, commands wait beyond peer_timeout. p may be NULL. */
 bool network_pause_holds(const struct peers *p);
+/* True if the wait has ended, and still no node is heard. p may be NULL. */
+bool network_pause_is_overdue(const struct peers *p);
 /* True if the pause lasts, and may be why this link is silent. */
 bool network_pause_affects(const struct link *l);
-/* True if both hold: the link's requests do not time out. */
+/* True if, besides, the link's requests do not time out. */
 bool network_pause_holds_link(const struct link *l);

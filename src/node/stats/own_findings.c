@@ -22,6 +22,7 @@
 #define REFUSAL_LASTS  (10 * USEC_PER_SEC)
 #define THROTTLED_MIN  (3 * USEC_PER_SEC)
 #define EVICTION_LASTS (60 * USEC_PER_SEC)
+#define DROP_LASTS     (60 * USEC_PER_SEC) /* a gateway reports it once its network is back */
 #define EARLY_SECONDS  60   /* as in the alert MagpieEvictsEarly */
 #define FULL           0.95 /* of the memory */
 #define UNKNOWN_BYTES  400  /* room for the rows of that finding */
@@ -40,7 +41,7 @@ struct own_findings {
     uint64_t reviewed[FINDING_LIST_MAX]; /* identities */
 
     struct spin lock; /* protects the rest */
-    struct lasting ring, evictions, no_memory, rejections;
+    struct lasting ring, evictions, no_memory, rejections, drops;
     struct refused_tenants refused;
     size_t condition_count;
     struct lasting condition[FINDING_LIST_MAX];
@@ -189,6 +190,8 @@ counters_check(struct finding_list *l, const struct worker *w, struct slice node
     finding_list_add_if(l, FINDING_max_connections,
                         has_grown(w, &o->rejections, m.value[M_REJECTED_CONNS], REFUSAL_LASTS) ||
                             atomic_load(&w->node->accepting) == 0);
+    finding_list_add_if(l, FINDING_writes_dropped,
+                        has_grown(w, &o->drops, m.value[M_FORWARD_DROPPED], DROP_LASTS));
     overload_check(l, w);
     evictions_check(l, w, m.value, stat_rows_number(node, "memory_used"));
     spin_lock(&o->lock);
