@@ -167,6 +167,8 @@ kinds_run(struct totals *sum)
         { FAILURE_SITE, 340, "the resync is slow" },
         { FAILURES, 20402, "a returning node has the only record of a touch" },
         { FAILURES, 7701316, "a returning node gets its own new record back" },
+        { FAILURES, 9102869, "a node crashes just after a pause of the switch" },
+        { FAILURES, 9302381, "locks follow a pause of the switch" },
     };
 
     family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURE_DEVICE_DRAIN, sum);

@@ -1072,6 +1072,102 @@ Test(swim, silence_without_enough_witnesses_is_only_a_suspicion)
     }
 }
 
+/* Starts a cluster that outlasts a pause of 6 s. */
+static void
+patient_begin(int n, uint64_t seed)
+{
+    world_begin(seed);
+    world.config.pause = 6 * SEC;
+    for (int i = 0; i < n; i++) {
+        node_start(i, 1000);
+    }
+    for (int i = 1; i < n; i++) {
+        node_seed(i, 0);
+    }
+    world_run(world.now + 30 * SEC);
+    world.notes = 0;
+}
+
+static void
+switch_set(bool drops)
+{
+    memset(world.cut, drops, sizeof world.cut);
+    memset(world.cut_tcp, drops, sizeof world.cut_tcp);
+}
+
+/* The data link from node 0 to node 1 reports its silence for so long. */
+static void
+silent_for(usec_t time)
+{
+    for (usec_t end = world.now + time; world.now < end;) {
+        silent(0, 1);
+        world_run(world.now + 100 * MSEC);
+    }
+}
+
+Test(swim, pause_of_the_switch_declares_no_node_dead)
+{
+    static const int sizes[] = { 2, 3, 5, 20 };
+
+    for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+        for (usec_t pause = SEC; pause <= 5 * SEC; pause += SEC) {
+            patient_begin(sizes[i], (uint64_t)pause);
+            swim_note_gateway(world.node[0], world.now);
+            swim_note_gateway(world.node[1], world.now);
+            switch_set(true);
+            silent_for(pause);
+            switch_set(false);
+            swim_note_gateway(world.node[0], world.now);
+            silent_for(10 * SEC);
+            cr_expect(zero(sz, noted_count(SWIM_DIED)), "%d nodes", sizes[i]);
+            world_end();
+        }
+    }
+}
+
+Test(swim, node_that_hears_no_member_suspects_all_after_the_pause)
+{
+    patient_begin(5, 17);
+    switch_set(true);
+    silent_for(5900 * MSEC);
+    cr_expect(zero(sz, noted_count(SWIM_SUSPECTED)));
+    silent_for(200 * MSEC);
+    for (int i = 1; i < 5; i++) {
+        cr_expect(eq(int, held(0, i), MEMBER_SUSPECT));
+    }
+    world_end();
+}
+
+Test(swim, death_of_one_node_is_not_taken_for_a_pause)
+{
+    static const struct {
+        int nodes;
+        usec_t gateway_at; /* its last ping, counted from the death */
+        usec_t dead_at;
+        const char *why;
+    } row[] = {
+        { 3, -SEC, 700 * MSEC, "a helper answers" },
+        { 2, -20 * SEC, 700 * MSEC, "the node has no gateway" },
+        { 2, 200 * MSEC, 700 * MSEC, "a busy gateway reports the silence" },
+        { 2, SEC, 1300 * MSEC, "an idle gateway pings later" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        usec_t before = row[i].gateway_at > 0 ? row[i].gateway_at : 0;
+
+        patient_begin(row[i].nodes, 17);
+        swim_note_gateway(world.node[0], world.now + row[i].gateway_at - before);
+        node_kill(1);
+        silent_for(before);
+        if (before > 0) {
+            swim_note_gateway(world.node[0], world.now);
+        }
+        silent_for(row[i].dead_at - before);
+        cr_expect(eq(int, held(0, 1), MEMBER_DEAD), "%s", row[i].why);
+        world_end();
+    }
+}
+
 /* It would serve its old values after a pause of a second. */
 Test(swim, silent_peer_of_an_older_release_is_only_suspected)
 {
