@@ -71,8 +71,7 @@ static bool
 link_waits_in_vain(const struct link *l, usec_t now)
 {
     return (l->first != NULL && now - l->moved_at >= LINK_SILENCE) ||
-           (l->pinged != 0 && now - l->pinged >= LINK_SILENCE) ||
-           (l->state != LINK_UP && l->stood);
+           (l->pinged != 0 && now - l->pinged >= LINK_SILENCE) || (l->state != LINK_UP && l->stood);
 }
 
 /* Pings idle links. Many gateways may do so at once, so each worker begins at another one. */
