@@ -109,6 +109,9 @@ overload_admit(struct client *client, const struct command *c, uint16_t node)
     if (__builtin_expect(is_short, 0)) {
         flow_window_shrink(f);
     }
+    if (__builtin_expect(client->is_overdue, 0) && client_outlasts_pause(client)) {
+        client->is_overdue = false;
+    }
     bool gives_way = w->now < w->peers->lossy_until && client->row && client->row->is_remote &&
                      c->has_value && !(charge.kind & FLOW_WINDOW_AWAITED) &&
                      (c->value_len >= BULK_MIN || client->behind_since || client_owes(client)) &&

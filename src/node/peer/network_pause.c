@@ -1,4 +1,5 @@
 #include "node/peer/network_pause.h"
+#include "base/num.h"
 #include "cluster/swim.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
@@ -6,6 +7,7 @@
 #define ANSWER_WAIT (250 * USEC_PER_MSEC) /* for a pong */
 #define HOLD_TIME   (10 * USEC_PER_SEC)
 #define RECOVERY    (4 * USEC_PER_SEC) /* TCP retransmits after 3.0 s, and next after 6.2 s */
+#define SILENCES    4 /* the recovery takes at most so many times the silence */
 #define PINGS_MAX   3u                 /* in one step */
 
 static bool
@@ -60,7 +62,10 @@ void
 network_pause_heard(struct peers *p, usec_t now)
 {
     if (__builtin_expect(is_unanswered(p, now), 0)) {
-        pause_set(p, 0, now + RECOVERY);
+        /* A full network stalls all links now and then, which must not disable its timeouts. */
+        usec_t recovery = num_min_i64(RECOVERY, SILENCES * (now - p->pause.asked_at));
+
+        pause_set(p, 0, now + recovery);
         links_redial(p, now);
     }
     p->pause.heard_at = now;
@@ -133,7 +138,7 @@ network_pause_step(struct peers *p, usec_t now)
     }
     links_ask(p, now);
     if (needs_gateway && gateway_at > s->asked_at) {
-        pause_set(p, 0, s->until < now + RECOVERY ? s->until : now + RECOVERY);
+        pause_set(p, 0, num_min_i64(s->until, now + RECOVERY));
     } else if (is_unanswered(p, now)) {
         pause_begin(p);
     } else {

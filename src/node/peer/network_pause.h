@@ -9,9 +9,9 @@
  * keeps deletes and quiet writes. All other commands are kept too, unless the operator has set
  * peer_timeout. The same holds for the replies that wait for a replica or a lease.
  *
- * That ends after 10 s of silence, or 4 s after the first answer: TCP doubles the time between
- * retransmissions, so the other links may take that long. A node that refuses connections is never
- * waited for. An idle worker notices a pause late, so the first worker tells the others.
+ * That ends after 10 s of silence, or up to 4 s after the first answer: TCP doubles the time
+ * between retransmissions, so the other links may take that long. A node that refuses connections
+ * is never waited for. An idle worker notices a pause late, so the first worker tells the others.
  *
  * A node with a single peer assumes a pause only if its gateways have fallen silent too, as
  * cluster/swim_pause.c does.

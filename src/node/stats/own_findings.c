@@ -22,10 +22,10 @@
 #define REFUSAL_LASTS  (10 * USEC_PER_SEC)
 #define THROTTLED_MIN  (3 * USEC_PER_SEC)
 #define EVICTION_LASTS (60 * USEC_PER_SEC)
-#define DROP_LASTS     (60 * USEC_PER_SEC) /* a gateway reports it once its network is back */
-#define EARLY_SECONDS  60                  /* as in the alert MagpieEvictsEarly */
-#define FULL           0.95                /* of the memory */
-#define UNKNOWN_BYTES  400                 /* room for the rows of that finding */
+#define DROP_LASTS     (60 * USEC_PER_SEC)
+#define EARLY_SECONDS  60   /* as in the alert MagpieEvictsEarly */
+#define FULL           0.95 /* of the memory */
+#define UNKNOWN_BYTES  400  /* room for the rows of that finding */
 
 /* A value, and the time at which it was first seen. */
 struct lasting {

@@ -2,6 +2,7 @@
  * network_pause.c - tests that commands wait while their process hears no node at all.
  */
 #include "mesh.h"
+#include "node/core/conn_table.h"
 #include "node/session/session_impl.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -220,6 +221,38 @@ Test(network_pause, command_behind_a_full_window_is_not_refused)
     run(MS(5000));
     network_set(false);
     run(STEP);
+    cr_expect(has_got(&client, "STORED\r\n"));
+}
+
+Test(network_pause, short_stall_of_all_links_postpones_timeouts_only_briefly)
+{
+    begin(3, NULL);
+    network_set(true);
+    SAY(&client, "mg %s v\r\n", key);
+    run(MS(400));
+    path_set(2, false);
+    run(MS(1800));
+    cr_expect(has_got(&client, MISS));
+}
+
+Test(network_pause, remote_bulk_write_that_waits_for_lost_copies_is_not_refused)
+{
+    struct conn_row row = { .is_remote = true };
+
+    begin(3, NULL);
+    network_set(true);
+    for (unsigned i = 0; i < 20; i++) {
+        SAY(&other, "set %s 0 0 4000\r\n%4000d\r\n", own, 1);
+        run(STEP);
+    }
+    mesh.node[0].worker->peers->lossy_until = mesh.node[0].now + LINK_CONGESTED_FOR;
+    mesh.wire[0][1].link->lossy_until = mesh.node[0].now + LINK_CONGESTED_FOR;
+    client.session->client_state.row = &row;
+    client.session->client_state.is_overdue = true; /* as after a wait for those copies */
+    SAY(&client, "set %s 0 0 5000\r\n%5000d\r\n", own, 1);
+    network_set(false);
+    run(MS(500));
+    client.session->client_state.row = NULL;
     cr_expect(has_got(&client, "STORED\r\n"));
 }
 
