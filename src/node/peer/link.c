@@ -538,7 +538,6 @@ link_up(struct link *l, uint64_t nonce, usec_t now)
     l->is_full = false; /* it may be another process */
     l->heard = now;
     l->news_good = true;
-    network_pause_heard(l->peers, now);
     if (l->breaker.state == BREAKER_OPEN && l->failures > 0) {
         l->breaker = (struct breaker){ .since = now }; /* the peer was down, not slow */
     }

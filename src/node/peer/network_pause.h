@@ -34,7 +34,7 @@ struct network_pause {
     usec_t until;    /* the end of the wait; in the past if there is none */
 };
 
-/* Call for each input on a link, and for each new connection. */
+/* Call for each input on a link. A handshake is none: the workers of that node may hang. */
 void network_pause_heard(struct peers *p, usec_t now);
 /* Sends the pings, and begins the pause. Call first in peers_tick(). */
 void network_pause_step(struct peers *p, usec_t now);
