@@ -71,7 +71,7 @@ struct user {
     struct ask ask[USER_ASKS_MAX];
     unsigned first, count;
     usec_t head_at; /* when the oldest request became the oldest */
-    usec_t kept_at; /* when that was last a delete, and its node had a congested link */
+    usec_t kept_at; /* when its node last kept it beyond peer_timeout */
     struct timer tick, look;
     struct known *known; /* per key */
     bool stopped;        /* sends no more requests */

@@ -626,6 +626,17 @@ host_has_congested_link(const struct host *h)
     return false;
 }
 
+bool
+host_is_in_pause(const struct host *h)
+{
+    for (unsigned i = 0; i < h->worker_count; i++) {
+        if (network_pause_holds(h->node->workers[i]->peers)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *
 host_bounds(struct host *h)
 {
