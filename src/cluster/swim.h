@@ -202,6 +202,8 @@ unsigned swim_awareness(const struct swim *s);
 /* True if this node may itself be at fault: its score is 4 or more, or it suspects over half of
  * at least three peers. */
 bool swim_is_isolated(const struct swim *s);
+/* True while this node hears no member, and takes that for a pause of the network. */
+bool swim_is_paused(const struct swim *s);
 /* Gets the i-th message of the full state; returns false past the end. Each member is an ALIVE
  * with its state, or a SUSPECT or DEAD if its info is older than its latest known incarnation. */
 bool swim_state_at(const struct swim *s, size_t i, struct gossip_message *ret);

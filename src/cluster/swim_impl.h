@@ -260,11 +260,12 @@ usec_t swim_silence_wake(const struct swim *s);
 
 /* -- swim_pause.c ------------------------------------------------------------------------------ */
 
-/* Call for each probe and each round of a watch, and for each sign that the network works. */
+/* Call the first for each ping, and the second for each sign that the network works. */
 void swim_pause_ask(struct swim *s);
 void swim_pause_heard(struct swim *s);
-/* True if a verdict that is due must wait, because the network may have paused. */
-bool swim_pause_holds(struct swim *s);
+/* True if a verdict that is due must wait, because the network may have paused. least: the time in
+ * which some member would otherwise have answered. */
+bool swim_pause_holds(struct swim *s, usec_t least);
 void swim_pause_run(struct swim *s);
 usec_t swim_pause_wake(const struct swim *s);
 

@@ -31,13 +31,12 @@ silence_may_be_local(const struct swim *s)
 }
 
 bool
-swim_pause_holds(struct swim *s)
+swim_pause_holds(struct swim *s, usec_t least)
 {
     struct swim_pause *p = &s->pause;
     usec_t silent = p->asked_at != 0 ? s->now - p->asked_at : 0;
 
-    p->is_on |=
-        silent >= s->config.probe_interval && silent < s->config.pause && silence_may_be_local(s);
+    p->is_on |= silent >= least && silent < s->config.pause && silence_may_be_local(s);
     return p->is_on;
 }
 
@@ -45,9 +44,16 @@ swim_pause_holds(struct swim *s)
 static void
 pause_end(struct swim *s)
 {
+    usec_t length = s->now - s->pause.asked_at;
+
     s->pause.is_on = false;
     s->probe.phase = PROBE_FREE;
-    suspicion_shift(&s->suspicions, s->now - s->pause.asked_at);
+    suspicion_shift(&s->suspicions, length);
+    for (size_t i = 0; i < s->suspicions.count; i++) {
+        struct member *m = &s->table.at[s->suspicions.slot[s->suspicions.heap[i]].member];
+
+        m->since = num_min_i64(m->since + length, s->now);
+    }
 }
 
 void
@@ -64,6 +70,12 @@ void
 swim_note_gateway(struct swim *s, usec_t heard_at)
 {
     s->pause.gateway_at = heard_at;
+}
+
+bool
+swim_is_paused(const struct swim *s)
+{
+    return s->pause.is_on;
 }
 
 static void

@@ -103,6 +103,7 @@ probe_ask_others(struct swim *s, struct probe *p)
     uint16_t index = member_table_find(&s->table, p->id);
     usec_t   late = s->now - p->ask_at;
 
+    swim_pause_ask(s);
     p->phase = PROBE_INDIRECT;
     p->end_at += late; /* the helpers need their time */
     if (index != MEMBER_TABLE_NONE) {
@@ -126,7 +127,7 @@ probe_fail(struct swim *s, struct probe *p)
     uint16_t index = member_table_find(&s->table, p->id);
 
     p->phase = PROBE_FREE;
-    if (swim_pause_holds(s)) {
+    if (swim_pause_holds(s, s->config.probe_timeout)) {
         return;
     }
     if (index != MEMBER_TABLE_NONE && !s->leaving) {

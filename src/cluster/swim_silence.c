@@ -154,7 +154,8 @@ silence_round(struct swim *s, struct swim_silence *w)
         member_incarnation(m) != w->incarnation) {
         return false;
     }
-    if (s->now - w->round_at > round_time(s) || (w->rounds >= ROUNDS && swim_pause_holds(s))) {
+    if (s->now - w->round_at > round_time(s) ||
+        (w->rounds >= ROUNDS && swim_pause_holds(s, s->config.silence / 2))) {
         silence_rewind(w);
     }
     if (w->rounds >= ROUNDS && member_can(m->info, CAN_PAUSES) &&

@@ -592,7 +592,7 @@ swim_judge(struct swim *s)
         if (one->deadline > s->now) {
             break;
         }
-        if (swim_pause_holds(s) || judgement_waits(s, one)) {
+        if (swim_pause_holds(s, s->config.probe_interval) || judgement_waits(s, one)) {
             suspicion_delay(&s->suspicions, slot, s->now + s->config.probe_interval);
         } else {
             member_die(s, one->member, swim_self(s)->info->id);

@@ -167,6 +167,7 @@ kinds_run(struct totals *sum)
         { FAILURE_SITE, 340, "the resync is slow" },
         { FAILURES, 20402, "a returning node has the only record of a touch" },
         { FAILURES, 7701316, "a returning node gets its own new record back" },
+        { FAILURE_SWITCH_PAUSES, 8100817, "a probe is under way when the switch pauses" },
         { FAILURES, 9102869, "a node crashes just after a pause of the switch" },
         { FAILURES, 9302381, "locks follow a pause of the switch" },
     };

@@ -206,7 +206,7 @@ member_is_silent(const struct membership *c, node_id id, usec_t now)
 
     return swim_member_find(c->swim, id, &m) && m.state == MEMBER_SUSPECT &&
            now - m.since > membership_scale(c, SILENT_MIN) &&
-           !membership_list_has(&c->majority->heard, id);
+           !membership_list_has(&c->majority->heard, id) && !swim_is_paused(c->swim);
 }
 
 static bool

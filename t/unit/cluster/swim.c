@@ -1125,6 +1125,37 @@ Test(swim, pause_of_the_switch_declares_no_node_dead)
     }
 }
 
+Test(swim, last_datagram_before_a_pause_causes_no_suspicion)
+{
+    patient_begin(3, 17);
+    switch_set(true);
+    world.sent_kind[0][GOSSIP_PING] = 0;
+    while (world.sent_kind[0][GOSSIP_PING] == 0) {
+        world_run(world.now + MSEC);
+    }
+    feed(1, (struct gossip_message){ .kind = GOSSIP_DIGEST });
+    world_run(world.now + 3 * SEC);
+    cr_expect(zero(sz, noted_count(SWIM_SUSPECTED)));
+    world_end();
+}
+
+Test(swim, time_of_a_pause_does_not_count_against_a_suspect)
+{
+    struct swim_member m;
+
+    patient_begin(3, 17);
+    switch_set(true);
+    feed(1, (struct gossip_message){ .kind = GOSSIP_SUSPECT, .id = id_of(2), .from = id_of(1),
+                                     .incarnation = world.self[2].incarnation });
+    world_run(world.now + 5 * SEC);
+    cr_expect(swim_is_paused(world.node[0]));
+    feed(1, (struct gossip_message){ .kind = GOSSIP_DIGEST });
+    cr_assert(swim_member_find(world.node[0], id_of(2), &m));
+    cr_expect(eq(int, m.state, MEMBER_SUSPECT));
+    cr_expect(lt(i64, world.now - m.since, SEC));
+    world_end();
+}
+
 Test(swim, node_that_hears_no_member_suspects_all_after_the_pause)
 {
     patient_begin(5, 17);
