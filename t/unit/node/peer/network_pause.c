@@ -241,17 +241,19 @@ Test(network_pause, remote_bulk_write_that_waits_for_lost_copies_is_not_refused)
 
     begin(3, NULL);
     network_set(true);
-    for (unsigned i = 0; i < 20; i++) {
-        SAY(&other, "set %s 0 0 4000\r\n%4000d\r\n", own, 1);
-        run(STEP);
-    }
+    SAY(&other, "set %s 0 0 1\r\n1\r\n", own);
+    run(MS(500));
+    mesh.wire[0][1].link->copies.flight += FLOW_WINDOW_MIN;
     mesh.node[0].worker->peers->lossy_until = mesh.node[0].now + LINK_CONGESTED_FOR;
     mesh.wire[0][1].link->lossy_until = mesh.node[0].now + LINK_CONGESTED_FOR;
     client.session->client_state.row = &row;
-    client.session->client_state.is_overdue = true; /* as after a wait for those copies */
+    mesh.node[0].node->overload.reconnects_until = mesh.node[0].now + MS(5000);
     SAY(&client, "set %s 0 0 5000\r\n%5000d\r\n", own, 1);
+    run(MS(700));
+    cr_expect(eq(int, client.session->client_state.blocked, BLOCKED_NETWORK));
+    mesh.wire[0][1].link->copies.flight -= FLOW_WINDOW_MIN;
     network_set(false);
-    run(MS(500));
+    run(MS(1000));
     client.session->client_state.row = NULL;
     cr_expect(has_got(&client, "STORED\r\n"));
 }
