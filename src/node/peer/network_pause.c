@@ -7,7 +7,7 @@
 #define ANSWER_WAIT (250 * USEC_PER_MSEC) /* for a pong */
 #define HOLD_TIME   (10 * USEC_PER_SEC)
 #define RECOVERY    (4 * USEC_PER_SEC) /* TCP retransmits after 3.0 s, and next after 6.2 s */
-#define SILENCES    4 /* the recovery takes at most so many times the silence */
+#define SILENCES    4                  /* the recovery takes at most so many times the silence */
 #define PINGS_MAX   3u                 /* in one step */
 
 static bool
