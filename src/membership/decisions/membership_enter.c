@@ -108,6 +108,10 @@ empty_follow(struct membership *c)
     const struct ring_entry *own = membership_self_entry(c);
     struct membership_enter *s = c->enter;
 
+    if (s->cluster != c->ring->agreed.cluster) { /* what it has seen in another one says nothing */
+        s->cluster = c->ring->agreed.cluster;
+        s->quorum = ENTER_UNKNOWN;
+    }
     if (s->quorum != ENTER_FILLED && own && own->run == c->self.nonce && !c->out.view_stale) {
         bool has_none = c->self.first_run >= c->self.nonce || own->state == RING_JOINING;
 

@@ -12,6 +12,7 @@ struct membership_rings;
 struct membership_enter {
     usec_t ask_at; /* earliest time to request a running node's ring */
     enum { ENTER_UNKNOWN, ENTER_EMPTY, ENTER_FILLED } quorum; /* see empty_follow() */
+    uint64_t cluster;                                         /* to which that applies */
     unsigned noted; /* kinds of events that it has reported, as bits */
 };
 
