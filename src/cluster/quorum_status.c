@@ -66,11 +66,14 @@ quorum_status_of(const struct view *v)
         s.orphaned = view_quorum_orphaned_count(v);
     }
     s.is_pending = !s.has_lease || !q->is_agreed || q->is_overdue;
-    if (q->lacks_lease || q->is_overdue || s.orphaned > 0 || replicas_are_few(v) ||
+    /* No key waits for the epoch of a node that resyncs, since it is the primary of none. */
+    bool keys_wait = s.is_pending && (!s.has_lease || view_is_serving(v));
+
+    if (q->lacks_lease || (keys_wait && q->is_overdue) || s.orphaned > 0 || replicas_are_few(v) ||
         isolation_lacks_seeds(v)) {
         s.keys = QUORUM_STATUS_REFUSED;
     } else {
-        s.keys = s.is_pending ? QUORUM_STATUS_WAITING : QUORUM_STATUS_SERVED;
+        s.keys = keys_wait ? QUORUM_STATUS_WAITING : QUORUM_STATUS_SERVED;
     }
     return s;
 }
