@@ -97,7 +97,12 @@ static usec_t
 replacement_time(const struct membership *c, node_id id, usec_t since, bool leaves_orphans)
 {
     usec_t at = since + SETTINGS_LIVE(c->settings->cluster.rereplicate_after) + restart_time(c, id);
+    const struct view_node *n = view_find_node(c->view, id);
 
+    /* A stopped node that is replaced counts as gone, and the records hidden for it are dropped. */
+    if (c->view->has_hider && n && n->state == MEMBER_LEFT) {
+        at = INT64_MAX;
+    }
     if (!membership_stopped_stays(c, id, leaves_orphans || c->quorum->holds_ring)) {
         return leaves_orphans || replicas_are_urgent(c) ? since : at;
     }

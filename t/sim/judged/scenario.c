@@ -380,6 +380,9 @@ kind_has_machines(const struct draft *d, enum failure kind)
     case FAILURE_REPLACE:
     case FAILURE_REFRESH:
         return spares_left(d) >= 2;
+    case FAILURE_REBOOTS: /* here each stop is a drain, and the last nodes would have to evict */
+        return !d->scenario->has_safe_pages || d->scenario->replicas > 2 ||
+               d->scenario->top_level < LEVEL_QUORUM || count < 5;
     case FAILURE_STOP_LOST:
     case FAILURE_BLACKOUT:
     case FAILURE_MOST_DIE:

@@ -381,6 +381,36 @@ Test(membership_stopped, early_node_hides_its_records_until_the_later_ones_are_b
     }
 }
 
+Test(membership_stopped, stopped_node_is_not_replaced_while_records_are_hidden_for_it)
+{
+    cluster_with_disks(5, "2", "all", true);
+    replace_late();
+    for (int i = 0; i < NODES; i++) {
+        set(i, "rereplicate_after", "20s");
+    }
+    stop_in_turn(0, 3, 0);
+    start_with_all_seeds(0);
+    start_with_all_seeds(1);
+    pass(60 * SEC);
+    cr_expect(serves_and_hides(0));
+    start_with_all_seeds(2);
+    pass(20 * SEC);
+    expect_all_back(5);
+}
+
+Test(membership_stopped, node_that_resyncs_does_not_say_that_locks_are_refused)
+{
+    cluster_with_disks(3, "3", "quorum", true);
+    replace_late();
+    stop(0);
+    pass(5 * SEC);
+    world.node[0].copies_late = true;
+    start_with_all_seeds(0);
+    pass(5 * SEC);
+    cr_assert(not(serving(0)));
+    cr_expect(eq(int, quorum_status_of(world.node[0].view).keys, QUORUM_STATUS_SERVED));
+}
+
 /* Only node 2 has the later values of the keys that it shares with node 0. */
 Test(membership_stopped, early_node_hides_for_the_last_replica_until_that_is_forgotten)
 {
@@ -815,6 +845,7 @@ Test(membership_stopped, empty_node_that_starts_first_joins_the_saved_ring_and_g
     pass(200 * SEC);
     cr_expect(serves_and_hides(1));
     cr_expect(refuses_locks(0) && refuses_locks(1), "only node 2 has the latest locks");
+    cr_expect(ne(u32, shown(1, 0)->info.ring_ops & CLUSTER_EMPTY, 0), "it makes up no majority");
     start_with_all_seeds(2);
     pass(20 * SEC);
     agree(3, 3);
