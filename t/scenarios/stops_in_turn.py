@@ -293,9 +293,9 @@ def status_names_all_absent_nodes_and_the_time_of_each_level() -> None:
 
 
 def scale_down_hands_over_each_pool_that_fits() -> None:
-    """The pages are at all too, and fill the cache."""
+    """The pages are at all too, and fill the cache. Only one of the small pools has a reserve."""
     with full_cluster(5, write_level="all") as c:
-        sessions = store(c.node(4), records(b"sess", 1000))
+        sessions = store(c.node(4), records(b"sess", 1000) | records(b"lock", 200))
         c.synced()
         c.leave(0)
         c.node(1).proc.send_signal(signal.SIGTERM)

@@ -256,35 +256,59 @@ membership_stopped_replaced_at(const struct membership *c, usec_t regular)
     return 2 * n.staying < n.placed ? INT64_MAX : num_min_i64(locks_prevail_at(c, false), regular);
 }
 
+/* True if their memory holds that pool beside all smaller ones above level one. */
+static bool
+pool_is_small(const struct membership *c, const struct pools *pools, uint64_t size, double growth)
+{
+    struct store_stats s;
+    uint64_t bytes = 0;
+
+    for (unsigned id = 0; id < pools->id_count; id++) {
+        uint64_t other = store_pool_stats(c->node->store, id).memory_bytes;
+
+        bytes += !pools_is_at_one(pools, id) && other <= size ? other : 0;
+    }
+    store_get_stats(c->node->store, &s);
+    return (double)bytes * growth <= (double)s.limit;
+}
+
+static void
+parting_add(struct view_parting *parting, unsigned pool, bool fits)
+{
+    parting->pools[pool / 64] |= (uint64_t)fits << pool % 64;
+    parting->is_due |= fits;
+    parting->lacks_room |= !fits;
+}
+
 void
 membership_stopped_instruct(const struct membership *c, struct view *v)
 {
-    const struct pools *pools = settings_pools(c->settings);
+    const struct pools *pools = c->node ? settings_pools(c->settings) : NULL;
 
     v->keeps_keys = !v->drains && membership_stopped_stays(c, c->self.id, false);
-    v->parting = (struct view_parting){ .lacks_room = false };
+    v->parting = (struct view_parting){ .is_due = false };
     if (!v->keeps_keys || c->life->stage != STOP_KEEPING || view_is_serving(v) || !v->orphans ||
         !v->fallback || !write_level_may_exceed_one(c->settings)) {
         return;
     }
     struct census n = census_take(c);
     double growth = orphans_growth_of(v);
-    bool has_memory = memory_suffices(c, growth, false);
+    bool all_fit = memory_suffices(c, growth, false);
 
-    for (unsigned id = 0; id < (pools ? pools->id_count : 1); id++) {
-        struct store_pool_stats p = { .items = 1 };
+    if (!pools) {
+        parting_add(&v->parting, POOLS_DEFAULT, all_fit);
+    }
+    for (unsigned id = 0; pools && id < pools->id_count; id++) {
+        struct store_pool_stats p = store_pool_stats(c->node->store, id);
+        bool fits = !pool_outgrows_reserve(&p, growth) && (all_fit || p.reserve_bytes > 0);
 
-        if (pools && pools_is_at_one(pools, id)) {
-            continue;
-        }
-        p = c->node && pools ? store_pool_stats(c->node->store, id) : p;
         /* If most nodes go on, they get these keys anyway when they replace this one. */
-        bool fits = pool_outgrows_reserve(&p, growth) ? has_memory && 2 * n.staying > n.placed
-                                                      : has_memory || p.reserve_bytes > 0;
-
-        v->parting.pools[id / 64] |= (uint64_t)fits << id % 64;
-        v->parting.is_due |= fits;
-        v->parting.lacks_room |= !fits && p.items > 0;
+        if (!pools_is_at_one(pools, id)) {
+            parting_add(
+                &v->parting, id,
+                fits || p.items == 0 ||
+                    (2 * n.staying > n.placed && pool_is_small(c, pools, p.memory_bytes, growth)));
+        }
     }
 }
 
