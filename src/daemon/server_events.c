@@ -20,6 +20,7 @@
 #include "node/core/node.h"
 #include "node/stats/own_findings.h"
 #include "node/stats/watch.h"
+#include "node/wal/wal_hang.h"
 #include "store/store.h"
 #include "store/store_admin.h"
 #include "store/store_replication.h"
@@ -30,6 +31,7 @@
 
 /* Clients wait this long for a recovery: a short one then costs no miss and no write. */
 #define BACKLOG_SECONDS 0.25
+#define DISK_SECONDS    ((double)WAL_HANG_LOOK_EVERY / USEC_PER_SEC)
 
 /*
  * Stops after other nodes have taken over this node's keys; a second call stops at once.  A cluster
@@ -449,6 +451,14 @@ server_look_at_flash(struct server *srv)
     }
 }
 
+static void
+server_on_disk_timer(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    (void)ev;
+    (void)events;
+    persist_watch(((struct server *)w->data)->persist, clock_now());
+}
+
 /* Handles the end of recovery and fatal disk errors. */
 static void
 server_look_at_disk(struct server *srv)
@@ -464,6 +474,9 @@ server_look_at_disk(struct server *srv)
             loop_stop(&srv->loop);
             return;
         }
+        ev_timer_init(&srv->disk, server_on_disk_timer, DISK_SECONDS, DISK_SECONDS);
+        srv->disk.data = srv;
+        ev_timer_start(srv->loop.ev, &srv->disk);
         startup_detach(&srv->startup);
         server_loaded(srv);
     }

@@ -64,6 +64,7 @@ struct server {
     struct ev_signal       signal[SERVER_SIGNALS];
     struct ev_timer        backlog;   /* ends the wait of clients during a cluster node's start */
     struct ev_timer        missed;    /* wakes the loop for config_reload_has_missed() */
+    struct ev_timer        disk;      /* for persist_watch() */
     enum server_state      state;
     bool                   graceful;  /* pending replies are sent before it stops */
     bool                   signalled; /* a signal has requested the stop */

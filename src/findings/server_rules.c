@@ -96,7 +96,6 @@ storage_check(struct finding_list *l, const struct slice *list)
         { FINDING_disk_read_only, SERVER_LIST_PERSIST, "state", "readonly" },
         { FINDING_disk_behind, SERVER_LIST_PERSIST, "state", "behind" },
         { FINDING_files_aside, SERVER_LIST_PERSIST, "aside_bytes", NULL },
-        { FINDING_disk_failed, SERVER_LIST_METRICS, "disk_failed", NULL },
         { FINDING_memory_file, SERVER_LIST_METRICS, "memory_file_missing_bytes", NULL },
         { FINDING_file_removed, SERVER_LIST_METRICS, "file_removed", NULL },
         { FINDING_file_not_loaded, SERVER_LIST_METRICS, "files_not_loaded", NULL },
@@ -114,6 +113,12 @@ storage_check(struct finding_list *l, const struct slice *list)
         finding_list_add_if(l, states[i].id,
                             states[i].value ? slice_is(value, states[i].value)
                                             : stat_rows_real(value) > 0);
+    }
+    if (stat_rows_number(list[SERVER_LIST_METRICS], "disk_failed") > 0) {
+        struct slice path = stat_rows_find(list[SERVER_LIST_PERSIST], "data_dir");
+
+        path = path.len > 0 ? path : SLICE("data_dir");
+        finding_list_add(l, FINDING_disk_failed, 0, "%.*s", FINDING_LIST_ARG(path));
     }
     for (struct slice rest = list[SERVER_LIST_POOLS]; member_list_next(&rest, &pool);) {
         finding_list_add_if(l, FINDING_reserves_cut,

@@ -282,6 +282,14 @@ persist_last_run(const struct persist *p, struct last_run_files *files)
     files->votes = vote_file_last(p->votes);
 }
 
+void
+persist_watch(struct persist *p, usec_t now)
+{
+    if (p != NULL && p->writer != NULL) {
+        wal_thread_watch(p->writer, now);
+    }
+}
+
 bool
 persist_wants_stop(const struct persist *p)
 {

@@ -47,6 +47,8 @@ MUST_CHECK err_t persist_serve(struct persist *p, struct worker_threads *workers
 /* Fills in the data directory's part of *files, which is valid until persist_close().  Only for a
  * cluster's node, after persist_serve().  NULL is allowed for p. */
 void persist_last_run(const struct persist *p, struct last_run_files *files);
+/* Applies on_disk_error if the disk hangs.  Call it every WAL_HANG_LOOK_EVERY.  NULL is allowed. */
+void persist_watch(struct persist *p, usec_t now);
 /* True if the node must end because of its disk (on_disk_error=stop). */
 bool persist_wants_stop(const struct persist *p);
 /* Get the ring entries of the last run, and set the current ones (ring_file.h).  The setter

@@ -1,5 +1,5 @@
 /*
- * wal_errors.c - handles a full or failing disk under the write-ahead log, and lost files.
+ * wal_errors.c - handles a full, failing or hanging disk under the write-ahead log, and lost files.
  *
  * Tested in t/unit/daemon/persist/wal_writer.c.
  */
@@ -7,10 +7,24 @@
 #include "daemon/persist/wal_writer_impl.h"
 #include "disk/file_list.h"
 #include "node/wal/wal_buffer.h"
+#include "node/wal/wal_hang.h"
 #include "settings/settings.h"
 #include "types/metrics.h"
 
 #define RETRY_EVERY (250 * USEC_PER_MSEC)
+
+static const char *const actions[] = {
+    [SETTINGS_DISK_ERROR_CONTINUE] = "still serving clients",
+    [SETTINGS_DISK_ERROR_READONLY] = "refusing writes",
+    [SETTINGS_DISK_ERROR_STOP] = "stopping",
+};
+
+/* Two threads call it.  If they race, the next wal_writer_set_hanging() corrects the value. */
+static void
+failure_publish(struct wal_writer *s)
+{
+    metric_set(s->config.metrics, M_DISK_FAILED, s->failing || s->hangs);
+}
 
 /* Marks the directory as incomplete.  Logs the outcome if first is set. */
 static void
@@ -39,6 +53,18 @@ wal_errors_mark_gap(struct wal_writer *s)
     atomic_fetch_add_explicit(&s->lacks, 1, memory_order_release);
     pthread_mutex_unlock(&s->marking);
     s->loose = false;
+}
+
+bool
+wal_errors_mark_missed(struct wal_writer *s)
+{
+    uint64_t missed = wal_buffer_take_missed(s->config.wal);
+
+    if (missed > 0) {
+        metric_add(s->config.metrics, M_JOURNAL_MISSED, (int64_t)missed);
+        wal_errors_mark_gap(s);
+    }
+    return missed > 0;
 }
 
 void
@@ -86,18 +112,13 @@ wal_errors_skip(struct wal_writer *s)
 void
 wal_errors_begin(struct wal_writer *s, usec_t now)
 {
-    static const char *const words[] = {
-        [SETTINGS_DISK_ERROR_CONTINUE] = "still serving clients",
-        [SETTINGS_DISK_ERROR_READONLY] = "refusing writes",
-        [SETTINGS_DISK_ERROR_STOP] = "stopping",
-    };
     unsigned what = SETTINGS_LIVE(s->config.settings->disk.on_disk_error);
 
     if (!s->failing) {
         log_line(LOG_LEVEL_ERROR, "disk: write-ahead log cannot be written; %s (on_disk_error)",
-                 words[what]);
-        metric_add(s->config.metrics, M_DISK_FAILED, 1);
+                 actions[what]);
         s->failing = true;
+        failure_publish(s);
     }
     s->retry = now + RETRY_EVERY;
     wal_buffer_set_read_only(s->config.wal, what == SETTINGS_DISK_ERROR_READONLY);
@@ -117,10 +138,41 @@ wal_errors_end(struct wal_writer *s)
 {
     if (s->failing) {
         log_line(LOG_LEVEL_NOTICE, "disk: write-ahead log can be written again");
-        metric_add(s->config.metrics, M_DISK_FAILED, -1);
-        s->failing = s->skipped = false;
+        s->failing = false;
+        s->skipped = false;
+        failure_publish(s);
         wal_buffer_set_read_only(s->config.wal, false);
     }
+}
+
+bool
+wal_writer_set_hanging(struct wal_writer *s, bool hangs)
+{
+    static const enum wal_buffer_hang effects[] = {
+        [SETTINGS_DISK_ERROR_CONTINUE] = WAL_BUFFER_GOES_ON,
+        [SETTINGS_DISK_ERROR_READONLY] = WAL_BUFFER_REFUSES,
+        [SETTINGS_DISK_ERROR_STOP] = WAL_BUFFER_WAITS,
+    };
+    unsigned what = SETTINGS_LIVE(s->config.settings->disk.on_disk_error);
+    enum wal_buffer_hang was = s->on_hang;
+    const char *path = s->config.dir->vfs->path;
+
+    if (hangs && !s->hangs) {
+        log_line(LOG_LEVEL_ERROR, "disk: %.200s has not answered for %d s; %s (on_disk_error)",
+                 path, (int)(WAL_HANG_AFTER / USEC_PER_SEC), actions[what]);
+    } else if (!hangs && s->hangs) {
+        log_line(LOG_LEVEL_NOTICE, "disk: %.200s answers again", path);
+    }
+    if (hangs && what == SETTINGS_DISK_ERROR_STOP) {
+        atomic_store_explicit(&s->wants_stop, true, memory_order_relaxed);
+    }
+    s->hangs = hangs;
+    s->on_hang = hangs ? effects[what] : WAL_BUFFER_WAITS;
+    if (s->on_hang != was) {
+        wal_buffer_set_hang(s->config.wal, s->on_hang);
+    }
+    failure_publish(s);
+    return s->on_hang != was;
 }
 
 /* Returns false if a file of s->files is gone or has changed.  Leaves *ret alone if the directory

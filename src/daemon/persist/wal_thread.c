@@ -8,6 +8,7 @@
 #include "daemon/persist/wal_writer.h"
 #include "node/core/node.h"
 #include "node/wal/wal_buffer.h"
+#include "node/wal/wal_hang.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -21,6 +22,7 @@ enum thread_req { THREAD_REQ_NONE, THREAD_REQ_ROTATE, THREAD_REQ_SYNC };
 struct wal_thread {
     struct wal_thread_config config;
     struct wal_writer     *wal_writer;
+    usec_t                 checked_at; /* the files of the log */
     pthread_mutex_t        wishing; /* serializes requests */
     struct thread_worker thread; /* its lock protects the following */
     pthread_cond_t         granted;
@@ -30,6 +32,9 @@ struct wal_thread {
     uint64_t               segment, lacks; /* after it */
     _Atomic bool           sleeps;
     _Atomic uint64_t       most;   /* see wal_thread_bound() */
+    _Atomic bool           is_busy; /* with the disk */
+    _Atomic uint64_t       steps;   /* that it has begun there */
+    struct wal_hang        hang;    /* of the thread that calls wal_thread_watch() */
 };
 
 static bool
@@ -103,11 +108,35 @@ writer_tell(struct wal_thread *w, enum thread_req thread_req, bool worked)
     }
 }
 
+/* Does all that needs the disk.  Returns false if the log cannot be written. */
+static bool
+writer_work(struct wal_thread *w, enum thread_req thread_req)
+{
+    w->steps++;
+    w->is_busy = true;
+    bool worked = wal_writer_run(w->wal_writer, clock_now(), thread_req == THREAD_REQ_ROTATE,
+                                 thread_req == THREAD_REQ_SYNC);
+
+    if (!worked && wal_writer_wants_stop(w->wal_writer)) {
+        w->config.stop(w->config.arg);
+    }
+    w->steps++;
+    if (clock_now() - w->checked_at >= CHECK_EVERY || thread_req == THREAD_REQ_SYNC) {
+        w->checked_at = clock_now();
+        wal_writer_check_files(w->wal_writer);
+        if (w->config.repair != NULL) {
+            dir_repair_step(w->config.repair, &w->config.node->disk);
+        }
+    }
+    ring_file_step(w->config.ring);
+    w->is_busy = false;
+    return worked;
+}
+
 static void *
 writer_main(void *arg)
 {
     struct wal_thread *w = arg;
-    usec_t checked = clock_now();
 
     thread_begin("mp-wal");
     pthread_mutex_lock(&w->thread.lock);
@@ -117,19 +146,7 @@ writer_main(void *arg)
 
         w->thread.woken = false;
         pthread_mutex_unlock(&w->thread.lock);
-        worked = wal_writer_run(w->wal_writer, clock_now(), thread_req == THREAD_REQ_ROTATE,
-                                thread_req == THREAD_REQ_SYNC);
-        if (!worked && wal_writer_wants_stop(w->wal_writer)) {
-            w->config.stop(w->config.arg);
-        }
-        if (clock_now() - checked >= CHECK_EVERY || thread_req == THREAD_REQ_SYNC) {
-            checked = clock_now();
-            wal_writer_check_files(w->wal_writer);
-            if (w->config.repair != NULL) {
-                dir_repair_step(w->config.repair, &w->config.node->disk);
-            }
-        }
-        ring_file_step(w->config.ring);
+        worked = writer_work(w, thread_req);
         pthread_mutex_lock(&w->thread.lock);
         writer_tell(w, thread_req, worked);
         if (!worked && !wal_writer_goes_on(w->wal_writer)) {
@@ -170,6 +187,7 @@ wal_thread_start(const struct wal_thread_config *config, struct wal_thread **ret
     }
     w->config = *config;
     w->most = UINT64_MAX;
+    w->checked_at = clock_now();
     pthread_mutex_init(&w->wishing, NULL);
     thread_cond_init(&w->granted);
     e = wal_writer_new(&wal_writer, clock_now(), &w->wal_writer, d);
@@ -204,6 +222,25 @@ wal_thread_wake(struct wal_thread *w)
         return; /* it checks all buffers before it sleeps */
     }
     thread_worker_wake(&w->thread);
+}
+
+void
+wal_thread_watch(struct wal_thread *w, usec_t now)
+{
+    bool is_busy = w->is_busy;
+    uint64_t progress = w->steps + wal_writer_bytes(w->wal_writer);
+    bool stops = wal_writer_wants_stop(w->wal_writer);
+
+    if (wal_writer_set_hanging(w->wal_writer, wal_hang_look(&w->hang, is_busy, progress, now))) {
+        pthread_mutex_lock(&w->thread.lock);
+        if (w->workers != NULL) {
+            worker_threads_wake(w->workers, UINT64_MAX >> (64 - w->config.node->worker_count));
+        }
+        pthread_mutex_unlock(&w->thread.lock);
+    }
+    if (!stops && wal_writer_wants_stop(w->wal_writer)) {
+        w->config.stop(w->config.arg);
+    }
 }
 
 struct wal_writer *

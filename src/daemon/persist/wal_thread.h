@@ -2,6 +2,7 @@
  * wal_thread.h - runs the writer of the write-ahead log (wal_writer.h) in a thread.
  */
 #pragma once
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/slice.h"
 #include "disk/datadir.h"
@@ -21,7 +22,7 @@ struct wal_thread_config {
     struct ring_file *ring; /* not owned */
     struct dir_repair *repair; /* not owned; may be NULL */
     struct slice      notes; /* see struct wal_writer_config */
-    /* wal_writer_wants_stop().  Called in the writer's thread. */
+    /* wal_writer_wants_stop().  Called in the writer's thread, or by wal_thread_watch(). */
     void          (*stop)(void *arg);
     void             *arg;
 };
@@ -33,6 +34,9 @@ MUST_CHECK err_t wal_thread_start(const struct wal_thread_config *config, struct
 void wal_thread_serve(struct wal_thread *w, struct worker_threads *workers);
 /* Signals that a client waits for fsync or for log buffer space.  Any thread. */
 void wal_thread_wake(struct wal_thread *w);
+/* Applies on_disk_error if the disk hangs.  Never waits for the disk.  One other thread,
+ * every WAL_HANG_LOOK_EVERY. */
+void wal_thread_watch(struct wal_thread *w, usec_t now);
 /* Returns the writer, for its thread-safe calls. */
 struct wal_writer *wal_thread_writer(struct wal_thread *w);
 /*

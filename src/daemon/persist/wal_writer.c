@@ -54,6 +54,7 @@ draft_write(struct wal_writer *s)
     if (!flushes_differ(s, &flushes) && s->draft.spans == 0) {
         return ERR_OK;
     }
+    (void)wal_errors_mark_missed(s); /* first: the block may have entries from behind the gap */
     e = wal_append(s->log, s->draft.span, s->draft.spans, &flushes, &d);
     s->draft.spans = 0;
     s->draft.bytes = 0;
@@ -247,16 +248,13 @@ round_retry(struct wal_writer *s, usec_t now, bool cut)
 static void
 round_end(struct wal_writer *s)
 {
-    uint64_t missed = wal_buffer_take_missed(s->config.wal);
-
     if (wal_writer_release(s) || s->notes.len > 0) {
         s->needed = true;
         s->loose = s->dirty;
         buf_free(&s->notes);
     }
     wal_errors_end(s);
-    if (store_is_lone(s->config.store, STORE_LONE_LOGGED) || missed > 0) {
-        metric_add(s->config.metrics, M_JOURNAL_MISSED, (int64_t)missed);
+    if (!wal_errors_mark_missed(s) && store_is_lone(s->config.store, STORE_LONE_LOGGED)) {
         wal_errors_mark_gap(s);
     }
 }

@@ -55,6 +55,9 @@ uint64_t wal_writer_segment(const struct wal_writer *s);
 /* True if the disk is failing and clients must not wait for it.  A round then releases waiters,
  * even before a retry is due. */
 bool wal_writer_goes_on(const struct wal_writer *s);
+/* Applies on_disk_error while a call of the owner thread hangs (node/wal/wal_hang.h).  Returns true
+ * if the workers must be woken.  One other thread, which calls it regularly. */
+bool wal_writer_set_hanging(struct wal_writer *s, bool hangs);
 /* True if the node must stop because of a disk failure.  Any thread. */
 bool wal_writer_wants_stop(const struct wal_writer *s);
 

@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "daemon/persist/wal_writer.h"
 #include "disk/wal.h"
+#include "node/wal/wal_buffer.h"
 #include "settings/settings.h"
 #include <pthread.h>
 
@@ -50,7 +51,9 @@ struct wal_writer {
     bool                     dirty;   /* there are unsynced writes */
     bool                     loose;   /* some of them are no longer buffered */
     bool                     needed;  /* the segment has entries that are no longer buffered */
-    bool                     failing;
+    _Atomic bool             failing;
+    _Atomic bool             hangs;   /* see wal_writer_set_hanging() */
+    enum wal_buffer_hang     on_hang; /* of that caller's thread */
     bool                     skipped; /* entries were dropped during this failure */
     usec_t                   retry;   /* time of the next attempt, unless one is requested */
     _Atomic bool             wants_stop;
@@ -71,6 +74,8 @@ void wal_errors_begin(struct wal_writer *s, usec_t now);
 void wal_errors_end(struct wal_writer *s);
 /* Marks the data directory as incomplete until the next snapshot. */
 void wal_errors_mark_gap(struct wal_writer *s);
+/* Does that if the buffers have dropped entries.  Returns false otherwise. */
+bool wal_errors_mark_missed(struct wal_writer *s);
 /* Arranges that unreleased entries are written again. */
 void wal_errors_rewind(struct wal_writer *s);
 /* Drops the buffered entries, so that no client waits for the failed disk. */

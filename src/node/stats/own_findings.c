@@ -382,6 +382,9 @@ secrets_hide(struct finding_list *l, const struct stats_sink *s)
         if (!s->worker->node->settings->admin.dump_enabled) {
             f->prefix[0] = '\0';
         }
+        if (t != NULL && f->id == FINDING_disk_failed) { /* the remedy has a path */
+            strcpy(f->remedy, "the log there says why");
+        }
         if (t != NULL && (finding_table[f->id].flags & FINDING_IS_PRIVATE) != 0 &&
             (f->subject[0] == '\0' ||
              (!slice_is(t->login, f->subject) && !slice_is(t->forced, f->subject)))) {

@@ -63,6 +63,7 @@ struct wal_queue {
 struct wal_buffer {
     struct wal_buffer_config config;
     _Atomic bool             refuses;
+    _Atomic enum wal_buffer_hang hang;
     uint64_t                 unread; /* entries that the writer had no memory for */
     struct wal_queue         queue[];
 };
@@ -159,14 +160,28 @@ queue_pinned_max(const struct wal_buffer *j)
     return part < PINNED_MAX ? part : PINNED_MAX;
 }
 
+static bool
+queue_may_pin(const struct wal_buffer *j, const struct wal_queue *l)
+{
+    uint64_t pinned = queue_pinned(l);
+
+    return pinned == 0 || pinned < queue_pinned_max(j);
+}
+
+static bool
+buffer_goes_on(const struct wal_buffer *j)
+{
+    return LOAD(j->hang) == WAL_BUFFER_GOES_ON;
+}
+
 bool
 wal_buffer_has_room(const struct wal_buffer *j, unsigned queue)
 {
     const struct wal_queue *l = &j->queue[queue];
-    uint64_t pinned = queue_pinned(l);
 
-    return queue_room(j, l) >= RESERVE && queue_longs_room(l) >= LONGS_SPARE &&
-           (pinned == 0 || pinned < queue_pinned_max(j));
+    return (queue_room(j, l) >= RESERVE && queue_longs_room(l) >= LONGS_SPARE &&
+            queue_may_pin(j, l)) ||
+           buffer_goes_on(j);
 }
 
 /* Returns room for n bytes in the ring. If it is full, counts a missed entry and returns NULL. */
@@ -210,11 +225,12 @@ put_long(struct wal_buffer *j, struct wal_queue *l, struct store_ctx *ctx, struc
          struct item *item)
 {
     uint64_t i = LOAD(l->longs_put);
-    char *out = queue_longs_room(l) > 0 ? queue_begin(j, l, RECORD_CODEC_HEAD_MAX) : NULL;
+    bool pins = queue_longs_room(l) > 0 && (!buffer_goes_on(j) || queue_may_pin(j, l));
+    char *out = pins ? queue_begin(j, l, RECORD_CODEC_HEAD_MAX) : NULL;
     size_t head;
 
     if (!out) {
-        STORE(l->missed, LOAD(l->missed) + (queue_longs_room(l) == 0));
+        STORE(l->missed, LOAD(l->missed) + !pins);
         return;
     }
     r->value.ptr = ""; /* encode the header as if the value were inline */
@@ -386,7 +402,7 @@ wal_buffer_position(const struct wal_buffer *j, unsigned queue)
 bool
 wal_buffer_is_synced(const struct wal_buffer *j, unsigned queue, uint64_t position)
 {
-    return ACQUIRE(j->queue[queue].synced) >= position;
+    return ACQUIRE(j->queue[queue].synced) >= position || buffer_goes_on(j);
 }
 
 /* -- the writer -------------------------------------------------------------------------------- */
@@ -627,5 +643,11 @@ wal_buffer_set_read_only(struct wal_buffer *j, bool refuse)
 bool
 wal_buffer_is_read_only(const struct wal_buffer *j)
 {
-    return LOAD(j->refuses);
+    return LOAD(j->refuses) || LOAD(j->hang) == WAL_BUFFER_REFUSES;
+}
+
+void
+wal_buffer_set_hang(struct wal_buffer *j, enum wal_buffer_hang what)
+{
+    STORE(j->hang, what);
 }

@@ -4,7 +4,7 @@
  * Each thread that changes records has a ring buffer ("queue"). It appends entries (proto/block.h)
  * in order, with the key still locked. One writer thread drains all buffers without parsing them.
  * Large values are not copied: their items stay pinned until they are written. A nearly full buffer
- * causes backpressure, not loss: wal_buffer_has_room().
+ * causes backpressure, not loss: wal_buffer_has_room(). Only a disk that hangs can change that.
  *
  * Invariant: a disk that hangs takes only a small share of the store's memory. A pinned value keeps
  * its memory after it is replaced or removed, and the store would evict live keys instead. So all
@@ -26,6 +26,13 @@
 
 struct wal_buffer;
 
+/* What the producers do about a writer that hangs in the disk (wal_hang.h). */
+enum wal_buffer_hang {
+    WAL_BUFFER_WAITS,   /* for room and for fsync, as always */
+    WAL_BUFFER_GOES_ON, /* nothing waits, and entries that do not fit count as missed */
+    WAL_BUFFER_REFUSES, /* as with wal_buffer_set_read_only() */
+};
+
 struct wal_buffer_config {
     struct store *store;
     unsigned      queues;     /* one per worker, and one for the maintenance thread */
@@ -42,7 +49,8 @@ void wal_buffer_free(struct wal_buffer *j, struct store_ctx *ctx);
 
 /* -- the producer thread ----------------------------------------------------------------------- */
 
-/* True if there is room for the changes of one command, or one frame from another node. */
+/* True if there is room for the changes of one command, or one frame from another node. Always
+ * true with WAL_BUFFER_GOES_ON. */
 bool wal_buffer_has_room(const struct wal_buffer *j, unsigned queue);
 /* Logs a record. The key must be locked. Copies the value, or takes its own pin. */
 void wal_buffer_put(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
@@ -74,7 +82,7 @@ bool wal_buffer_is_urgent(const struct wal_buffer *j, unsigned queue);
 void wal_buffer_await(struct wal_buffer *j, unsigned queue, bool waits);
 
 /* Returns the total bytes appended. They are durable once wal_buffer_is_synced() is true for
- * this position. Any thread. */
+ * this position, unless on_disk_error=continue applies. Any thread. */
 uint64_t wal_buffer_position(const struct wal_buffer *j, unsigned queue);
 bool wal_buffer_is_synced(const struct wal_buffer *j, unsigned queue, uint64_t position);
 
@@ -111,3 +119,8 @@ uint64_t wal_buffer_take_missed(struct wal_buffer *j);
 /* Sets whether writes are refused (on_disk_error=readonly). Any thread. */
 void wal_buffer_set_read_only(struct wal_buffer *j, bool refuse);
 bool wal_buffer_is_read_only(const struct wal_buffer *j);
+
+/* -- the thread that watches the writer -------------------------------------------------------- */
+
+/* The caller then wakes the producers. */
+void wal_buffer_set_hang(struct wal_buffer *j, enum wal_buffer_hang what);

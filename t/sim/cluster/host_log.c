@@ -2,12 +2,14 @@
 #include "daemon/client/worker_threads.h"
 #include "daemon/os/file_place.h"
 #include "daemon/os/systemd.h"
+#include "daemon/os/thread.h"
 #include "daemon/persist/persist.h"
 #include "disk.h"
 #include "disk/datadir.h"
 #include "host_threads.h"
 #include "node/session/session.h"
 #include "node/wal/wal_buffer.h"
+#include "node/wal/wal_hang.h"
 #include "node/wal/wal_upkeep.h"
 #include "sim_conn.h"
 
@@ -22,6 +24,8 @@ struct host_log {
 
     /* Of the process. */
     struct persist *persist;
+    struct thread_worker watch; /* stands for the timer of the main thread */
+    bool is_watched;
     struct timer stop; /* for on_disk_error=stop */
     bool is_stopping;  /* for that reason */
     struct slice clean_stop;
@@ -138,6 +142,18 @@ host_log_open(struct host *h)
     }
 }
 
+static void *
+log_watch(void *arg)
+{
+    struct host_log *l = arg;
+
+    while (!l->watch.stop) {
+        persist_watch(l->persist, clock_now());
+        thread_worker_sleep(&l->watch, WAL_HANG_LOOK_EVERY);
+    }
+    return NULL;
+}
+
 static void
 log_recover(struct host *h)
 {
@@ -153,6 +169,7 @@ log_recover(struct host *h)
         sim_fail(h->world, "node %u cannot recover: %s", h->index, d.text);
     }
     atomic_store(&h->node->recovering, false); /* host_accept() refuses clients instead */
+    h->log->is_watched = thread_worker_start(&h->log->watch, log_watch, h->log);
 }
 
 void
@@ -227,8 +244,18 @@ host_log_maintain(struct host *h)
 /* -- the end ----------------------------------------------------------------------------------- */
 
 static void
+log_unwatch(struct host_log *l)
+{
+    if (l->is_watched) {
+        thread_worker_stop(&l->watch);
+        l->is_watched = false;
+    }
+}
+
+static void
 log_stop(struct host *h)
 {
+    log_unwatch(h->log);
     persist_unserve(h->log->persist, h->log->clean_stop);
     persist_close(h->log->persist, clock_now() + SNAPSHOT_TIME);
 }
@@ -236,6 +263,7 @@ log_stop(struct host *h)
 static void
 log_free_memory(struct host *h)
 {
+    log_unwatch(h->log);
     persist_close(h->log->persist, 0);
 }
 

@@ -11,7 +11,6 @@
 
 enum symptom {
     SYMPTOM_FAILS,  /* a command gets an error, a late reply or none */
-    SYMPTOM_MISSES, /* a key misses that was written before its end */
     SYMPTOM_SPLITS, /* replies are as in a split: keys miss, and the sides differ */
 };
 

@@ -444,10 +444,8 @@ reply_judge(struct judge *j, const struct call *c)
 {
     bool misses = c->verb == VERB_ADD ? c->outcome == OUTCOME_OK
                                       : c->outcome == OUTCOME_MISS && c->verb != VERB_DELETE;
-    const struct call *write = misses ? write_to_find(j, c) : NULL;
 
-    if (write != NULL && !breach_is_listed(j->scenario, SYMPTOM_MISSES, judge_level(j, c->key),
-                                           write->began, c->ended)) {
+    if (misses && write_to_find(j, c) != NULL) {
         return "a key is lost";
     }
     return c->outcome == OUTCOME_OK && c->value != 0 ? value_judge(j, c) : NULL;
