@@ -1,6 +1,6 @@
 #include "daemon/known_names.h"
 #include "base/log.h"
-#include "daemon/os/file_place.h"
+#include "daemon/os/file_watch.h"
 #include "daemon/os/run_marker.h"
 #include "daemon/os/small_file.h"
 #include "node/core/node.h"
@@ -110,38 +110,42 @@ file_write(struct known_names *k)
     k->error = error;
 }
 
-void
-known_names_check(struct known_names *k)
+static void
+file_check(void *arg)
 {
+    struct known_names *k = arg;
+    const char *names = k->wanted;
+
+    if (names != k->saved) {
+        k->saved = names;
+        k->error = 0;
+        file_write(k);
+        return;
+    }
     /* A missing folder may be made again.  Other errors wait for new names. */
-    if (k->saved != NULL && (k->error == 0 || k->error == ENOENT) &&
-        !file_has(k->path, login_names_text(k->saved))) {
+    if (names != NULL && (k->error == 0 || k->error == ENOENT) &&
+        !file_has(k->path, login_names_text(names))) {
         file_write(k);
     }
 }
 
-static void
-names_on_timer(struct ev_loop *ev, struct ev_timer *w, int events)
+bool
+known_names_watch(struct known_names *k, struct file_watch *w)
 {
-    (void)ev;
-    (void)events;
-    known_names_check(w->data);
+    struct file_watch_row row = {
+        .kind = FILE_WATCH_STATE, .path = k->path, .check = file_check, .arg = k, .is_idle = true
+    };
+
+    return k->path[0] == '\0' || file_watch_add(w, &row);
 }
 
 void
-known_names_save(struct known_names *k, const struct node *n, struct loop *loop)
+known_names_save(struct known_names *k, const struct node *n, struct file_watch *w)
 {
     const char *names = node_rights_table(n)->names;
 
-    if (names == NULL || names == k->saved || k->path[0] == '\0') {
-        return;
+    if (names != NULL && names != k->wanted) {
+        k->wanted = names;
+        file_watch_wake(w);
     }
-    if (k->saved == NULL) {
-        ev_timer_init(&k->timer, names_on_timer, 1., 1.);
-        k->timer.data = k;
-        ev_timer_start(loop->ev, &k->timer);
-    }
-    k->saved = names;
-    k->error = 0;
-    file_write(k);
 }

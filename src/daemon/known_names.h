@@ -7,25 +7,26 @@
  * Main thread. Tested in t/cluster/login_rights.py.
  */
 #pragma once
-#include "net/loop.h"
-
 #include <limits.h>
+#include <stdbool.h>
 
+struct file_watch;
 struct node;
 
 /* Starts zeroed. */
 struct known_names {
-    char path[PATH_MAX];   /* empty: there is no place for the file */
-    const char *saved;     /* the names of the last attempt */
-    int error;             /* its errno value, or 0 */
-    struct ev_timer timer; /* for known_names_check() */
+    char path[PATH_MAX];        /* empty: there is no place for the file */
+    const char *_Atomic wanted; /* the node's names; NULL: it has none */
+    /* Of the thread that watches the file. */
+    const char *saved; /* the names of the last attempt */
+    int error;         /* its errno value, or 0 */
 };
 
 /* Gives the node the names of its last run. If the file is damaged, logs that; only operators then
  * have all rights. Call before clients are served. */
 void known_names_load(struct known_names *k, struct node *n);
-/* Saves the node's names if they have changed, and from then on checks the file each second. Logs a
- * failure. */
-void known_names_save(struct known_names *k, const struct node *n, struct loop *loop);
-/* Saves the names again if another program has removed or changed the file. */
-void known_names_check(struct known_names *k);
+/* Lets w write the file whenever it lacks the names, and log a failure. Returns false as
+ * file_watch_add() does. */
+bool known_names_watch(struct known_names *k, struct file_watch *w);
+/* Passes the node's names on to w if they have changed. */
+void known_names_save(struct known_names *k, const struct node *n, struct file_watch *w);

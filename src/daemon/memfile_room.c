@@ -12,7 +12,6 @@
 #define SYSTEM_FOLDER  "/run"
 #define SYSTEM_MAX     (48 * MIB)
 #define SYSTEM_MIN     (18 * MIB) /* systemd refuses a reload with less than 16 MiB */
-#define REVIEW_SECONDS 5.         /* other files grow too, and memory_limit is live */
 
 /* Returns how large the file can become. */
 static uint64_t
@@ -55,9 +54,11 @@ memfile_room_reserve(int fd, const struct settings *s)
     return (size_t)(system + (stop < most ? stop : most));
 }
 
+/* Other files grow too, and memory_limit is live. */
 static void
-room_review(struct memfile_room *r)
+room_review(void *arg)
 {
+    struct memfile_room *r = arg;
     const struct settings *s = r->node->settings;
     int fd = r->node->facts.memory_file;
     uint64_t room = room_of(fd), limit = SETTINGS_LIVE(s->store.memory_limit);
@@ -65,7 +66,6 @@ room_review(struct memfile_room *r)
     uint64_t needed = limit + (wanted > kept ? wanted : kept);
     bool is_short = room < needed;
 
-    metric_set(&r->node->shared, M_FILE_REMOVED, file_place_is_lost(&r->place));
     metric_set(&r->node->shared, M_MEMORY_FILE_SHORT, is_short ? (int64_t)(needed - room) : 0);
     if (is_short && !r->has_warned) {
         log_line(LOG_LEVEL_WARNING,
@@ -77,16 +77,8 @@ room_review(struct memfile_room *r)
     r->has_warned = is_short;
 }
 
-static void
-room_on_timer(struct ev_loop *ev, struct ev_timer *w, int events)
-{
-    (void)ev;
-    (void)events;
-    room_review(w->data);
-}
-
 void
-memfile_room_watch(struct memfile_room *r, struct node *n, struct loop *loop)
+memfile_room_init(struct memfile_room *r, struct node *n)
 {
     if (!n->facts.in_file) {
         metric_set(&n->shared, M_MEMORY_FILE_SHORT, (int64_t)n->settings->store.memory_limit);
@@ -94,8 +86,17 @@ memfile_room_watch(struct memfile_room *r, struct node *n, struct loop *loop)
     }
     *r = (struct memfile_room){ .node = n };
     file_place_init(&r->place, n->settings->ext.memory_file);
-    ev_timer_init(&r->timer, room_on_timer, REVIEW_SECONDS, REVIEW_SECONDS);
-    r->timer.data = r;
-    ev_timer_start(loop->ev, &r->timer);
     room_review(r);
+}
+
+bool
+memfile_room_watch(struct memfile_room *r, struct file_watch *w)
+{
+    struct file_watch_row row = { .kind = FILE_WATCH_HELD,
+                                  .path = r->place.path,
+                                  .place = &r->place,
+                                  .check = room_review,
+                                  .arg = r };
+
+    return r->node == NULL || file_watch_add(w, &row);
 }

@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/renewal.h"
 #include "base/hash.h"
 #include "base/log.h"
@@ -8,8 +7,8 @@
 #include "daemon/cluster/cluster_io.h"
 #include "daemon/cluster/gateway_io.h"
 #include "daemon/config_reload.h"
+#include "daemon/os/file_watch.h"
 #include "daemon/os/startup_warnings.h"
-#include "daemon/os/thread.h"
 #include "daemon/os/watched_file.h"
 #include "daemon/peer/keyring_file.h"
 #include "daemon/peer/peer_auth.h"
@@ -18,12 +17,12 @@
 #include "node/core/node.h"
 
 #include <errno.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/inotify.h>
 #include <unistd.h>
 
-#define CHECK_EVERY   USEC_PER_SEC
 #define QUIET_CHECKS  2U /* without a change, before a group is loaded */
 #define DEFECT_CHECKS 4U /* likewise, before an incomplete file is logged */
 #define RETRY_CHECKS  5U /* between attempts to load the same content */
@@ -33,6 +32,7 @@ enum group_id { GROUP_CONFIG, GROUP_USERS, GROUP_POOLS, GROUP_KEYS, GROUP_TLS, G
 
 struct group {
     enum group_id id;
+    const char *path;           /* of its first file at the start; NULL: it was not in use */
     struct watched_file *files; /* GROUP_FILES of them */
     uint64_t loaded;            /* digest of the content in use; 0: unknown */
     uint64_t failed;            /* of the content that was logged as invalid; 0: none */
@@ -41,12 +41,27 @@ struct group {
     uint64_t load_at;           /* value of quiet for the next attempt */
 };
 
+/* What the main thread has to load.  A later value includes the earlier ones. */
+enum due { DUE_NOTHING, DUE_CHANGES, DUE_ALL };
+
+/* The key file is often in the data directory, which must not hold up the other files. */
+enum set_id { SET_KEYS, SET_OTHERS, SETS };
+
+/* The groups of one row of file_watch.h. */
+struct set {
+    struct renewal *renewal;
+    enum set_id id;
+    bool is_watched;
+    _Atomic bool is_forced; /* SIGHUP has come since its last check began */
+    _Atomic enum due due;   /* changes under the lock */
+};
+
 struct renewal {
     struct renewal_parts parts;
-    struct thread_worker thread;
-    bool has_files, has_thread;
-    _Atomic bool is_due;  /* the main thread has work */
-    pthread_mutex_t lock; /* protects the rest */
+    struct set sets[SETS];
+    bool has_files;
+    /* Protects the rest.  mp-files does not hold it while it touches a file. */
+    pthread_mutex_t lock;
     int inotify;
     char users[SETTINGS_TEXT_MAX]; /* the auth_file that is watched */
     char pools[SETTINGS_TEXT_MAX]; /* likewise */
@@ -135,19 +150,31 @@ group_digest(const struct group *g)
     return hash_bytes(parts, sizeof parts);
 }
 
+static enum set_id
+group_set(const struct group *g)
+{
+    return g->id == GROUP_KEYS ? SET_KEYS : SET_OTHERS;
+}
+
 /* Returns true if a file has just changed. */
 static bool
-group_check(const struct renewal *r, struct group *g)
+files_check(struct watched_file files[GROUP_FILES], int inotify)
 {
+    bool ret = false;
+
     for (size_t i = 0; i < GROUP_FILES; i++) {
-        if (watched_file_check(&g->files[i], r->inotify)) {
-            g->quiet = 0;
-            g->load_at = QUIET_CHECKS;
-            /* The node writes its key file too, so the content loaded last may be out of use. */
-            g->loaded = g->id == GROUP_KEYS ? 0 : g->loaded;
-        }
+        ret |= watched_file_check(&files[i], inotify);
     }
-    return g->quiet == 0;
+    return ret;
+}
+
+static void
+group_note_change(struct group *g)
+{
+    g->quiet = 0;
+    g->load_at = QUIET_CHECKS;
+    /* The node writes its key file too, so the content loaded last may be out of use. */
+    g->loaded = g->id == GROUP_KEYS ? 0 : g->loaded;
 }
 
 static void
@@ -247,92 +274,136 @@ metric_update(struct renewal *r)
     metric_set(&r->parts.node->shared, M_FILES_NOT_LOADED, r->not_loaded);
 }
 
-void
-renewal_poll(struct renewal *r)
+static void
+group_load_changes(struct renewal *r, struct group *g)
 {
-    /* The thread may wait for the file system.  It wakes the loop again afterwards. */
-    if (!atomic_load(&r->is_due) || pthread_mutex_trylock(&r->lock) != 0) {
+    if (!group_is_due(g) || group_hold(g)) {
         return;
     }
-    atomic_store(&r->is_due, false);
+    if (files_check(g->files, r->inotify)) { /* a writer has begun since the last check */
+        group_note_change(g);
+    } else {
+        group_load(r, g, false);
+    }
+}
+
+static void
+group_load_all(struct renewal *r, struct group *g)
+{
+    if (g->id == GROUP_KEYS) { /* replaces the keys without a rotation */
+        cluster_io_keys_reload(r->parts.gossip);
+        gateway_io_keys_reload(r->parts.gateway);
+    } else {
+        group_load(r, g, true);
+    }
+}
+
+bool
+renewal_poll(struct renewal *r)
+{
+    if (r->sets[SET_KEYS].due == DUE_NOTHING && r->sets[SET_OTHERS].due == DUE_NOTHING) {
+        return false;
+    }
+    (void)pthread_mutex_lock(&r->lock);
+    const enum due due[SETS] = { atomic_exchange(&r->sets[SET_KEYS].due, DUE_NOTHING),
+                                 atomic_exchange(&r->sets[SET_OTHERS].due, DUE_NOTHING) };
     unsigned first = first_group(r);
 
     for (unsigned i = 0; i < GROUPS; i++) {
         struct group *g = &r->groups[i <= first ? first - i : i];
 
-        /* A writer may have begun since the thread's check. */
-        if (group_is_due(g) && !group_hold(g) && !group_check(r, g)) {
-            group_load(r, g, false);
+        if (due[group_set(g)] == DUE_ALL) {
+            group_load_all(r, g);
+        } else if (due[group_set(g)] == DUE_CHANGES) {
+            group_load_changes(r, g);
         }
     }
     paths_follow(r);
-    cluster_io_keys_step(r->parts.gossip);
-    gateway_io_keys_step(r->parts.gateway);
+    if (due[SET_KEYS] != DUE_NOTHING) {
+        cluster_io_keys_step(r->parts.gossip);
+        gateway_io_keys_step(r->parts.gateway);
+    }
     metric_update(r);
     (void)pthread_mutex_unlock(&r->lock);
+    return due[SET_OTHERS] == DUE_ALL;
 }
 
 void
 renewal_force(struct renewal *r)
 {
-    (void)pthread_mutex_lock(&r->lock);
-    watched_file_read_events(r->files, GROUPS * GROUP_FILES, r->inotify);
-    (void)group_check(r, &r->groups[GROUP_USERS]);
-    unsigned first = first_group(r);
-
-    for (unsigned i = 0; i < GROUPS; i++) {
-        struct group *g = &r->groups[i <= first ? first - i : i];
-
-        if (g->id == GROUP_KEYS) { /* replaces the keys without a rotation */
-            cluster_io_keys_reload(r->parts.gossip);
-            gateway_io_keys_reload(r->parts.gateway);
+    for (struct set *s = r->sets; s < r->sets + SETS; s++) {
+        if (s->is_watched) {
+            s->is_forced = true;
         } else {
-            (void)group_check(r, g);
-            group_load(r, g, true);
+            s->due = DUE_ALL;
         }
     }
-    paths_follow(r);
-    metric_update(r);
-    (void)pthread_mutex_unlock(&r->lock);
+    file_watch_wake(r->parts.files);
 }
 
-/* -- the watching thread ----------------------------------------------------------------------- */
+/* -- the watching threads ---------------------------------------------------------------------- */
 
-/* Returns true if the main thread has work. */
+/* Checks copies of the files, and gives up the lock meanwhile.  Returns false if another thread
+ * has changed the originals, which voids the check. */
 static bool
-groups_check(struct renewal *r)
+group_check_locked(struct renewal *r, struct group *g)
 {
-    bool is_due;
+    struct watched_file before[GROUP_FILES], after[GROUP_FILES];
+    char path[SETTINGS_TEXT_MAX];
+
+    memcpy(before, g->files, sizeof before);
+    memcpy(after, g->files, sizeof after);
+    if (after->path == r->users || after->path == r->pools) { /* paths_follow() changes these */
+        after->path = memcpy(path, after->path, sizeof path);
+    }
+    (void)pthread_mutex_unlock(&r->lock);
+    bool has_changed = files_check(after, r->inotify);
 
     (void)pthread_mutex_lock(&r->lock);
-    is_due = r->not_loaded > 0;
+    for (size_t i = 0; i < GROUP_FILES; i++) {
+        if (before[i].changes != g->files[i].changes) {
+            return false;
+        }
+    }
+    after->path = before->path;
+    memcpy(g->files, after, sizeof after);
+    g->quiet++;
+    if (has_changed) {
+        group_note_change(g);
+    }
+    if (group_digest(g) == g->loaded) {
+        group_accept(g);
+    }
+    return true;
+}
+
+static void
+set_check(void *arg)
+{
+    struct set *s = arg;
+    struct renewal *r = s->renewal;
+    enum due due = atomic_exchange(&s->is_forced, false) ? DUE_ALL : DUE_NOTHING;
+    bool has_changes = false;
+
+    (void)pthread_mutex_lock(&r->lock);
     watched_file_read_events(r->files, GROUPS * GROUP_FILES, r->inotify);
     for (struct group *g = r->groups; g < r->groups + GROUPS; g++) {
-        g->quiet++;
-        (void)group_check(r, g);
-        if (group_digest(g) == g->loaded) {
-            group_accept(g);
+        if (group_set(g) == s->id) {
+            while (!group_check_locked(r, g)) {
+            }
+            has_changes = has_changes || group_is_due(g);
         }
-        is_due = is_due || group_is_due(g);
+    }
+    if (due == DUE_NOTHING && (has_changes || r->not_loaded > 0)) {
+        due = DUE_CHANGES;
+    }
+    if (due > s->due) {
+        s->due = due;
     }
     (void)pthread_mutex_unlock(&r->lock);
-    return is_due;
-}
-
-static void *
-thread_run(void *arg)
-{
-    struct renewal *r = arg;
-
-    (void)pthread_setname_np(pthread_self(), "mp-files");
-    while (!r->thread.stop) {
-        if (groups_check(r)) {
-            atomic_store(&r->is_due, true);
-            loop_wake(r->parts.loop);
-        }
-        thread_worker_sleep(&r->thread, CHECK_EVERY);
+    if (due != DUE_NOTHING) {
+        loop_wake(r->parts.loop);
     }
-    return NULL;
 }
 
 /* -- life cycle -------------------------------------------------------------------------------- */
@@ -356,7 +427,7 @@ group_watch(struct renewal *r, enum group_id id, const char *const paths[GROUP_F
 {
     struct group *g = &r->groups[id];
 
-    *g = (struct group){ .id = id, .files = &r->files[id * GROUP_FILES] };
+    *g = (struct group){ .id = id, .path = paths[0], .files = &r->files[id * GROUP_FILES] };
     for (size_t i = 0; i < GROUP_FILES && paths[0] != NULL; i++) {
         if (!r->has_files) {
             r->has_files = true;
@@ -397,17 +468,31 @@ renewal_new(const struct settings *s)
     return r;
 }
 
-err_t
-renewal_start(struct renewal *r, const struct renewal_parts *parts, struct err_detail *d)
+static bool
+set_watch(struct renewal *r, enum set_id id)
+{
+    struct set *s = &r->sets[id];
+    struct file_watch_row row = { .kind = FILE_WATCH_INPUT, .check = set_check, .arg = s };
+
+    for (const struct group *g = r->groups; g < r->groups + GROUPS && row.path == NULL; g++) {
+        row.path = group_set(g) == id ? g->path : NULL;
+    }
+    if (row.path == NULL && id == SET_OTHERS && r->has_files) {
+        row.path = "/"; /* for the files that a later configuration names */
+    }
+    s->renewal = r;
+    s->id = id;
+    s->is_watched = row.path != NULL;
+    return !s->is_watched || file_watch_add(r->parts.files, &row);
+}
+
+bool
+renewal_start(struct renewal *r, const struct renewal_parts *parts)
 {
     r->parts = *parts;
     pools_load_warn(parts->node);
-    if (!r->has_files) {
-        return ERR_OK;
-    }
     metric_update(r); /* a key rotation may be unfinished */
-    r->has_thread = thread_worker_start(&r->thread, thread_run, r);
-    return r->has_thread ? ERR_OK : err_set(d, ERR_NOMEM, "cannot start the thread for files");
+    return set_watch(r, SET_KEYS) && set_watch(r, SET_OTHERS);
 }
 
 void
@@ -415,9 +500,6 @@ renewal_free(struct renewal *r)
 {
     if (r == NULL) {
         return;
-    }
-    if (r->has_thread) {
-        thread_worker_stop(&r->thread);
     }
     if (r->inotify >= 0) {
         (void)close(r->inotify);

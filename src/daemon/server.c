@@ -265,7 +265,7 @@ server_new_node(struct server *srv, struct err_detail *d)
         e = srv->node != NULL ? ERR_OK : ERR_NOMEM;
     }
     if (!e && srv->memfile.path[0] != '\0') {
-        memfile_room_watch(&srv->memfile_room, srv->node, &srv->loop);
+        memfile_room_init(&srv->memfile_room, srv->node);
     }
     server_events_watch_signals(srv);
     pthread_sigmask(SIG_UNBLOCK, &ours, NULL);
@@ -292,6 +292,11 @@ server_build(struct server *srv)
         return startup_fail(&d, EX_OSERR);
     }
     if (server_new_node(srv, &d)) {
+        return startup_fail(&d, EX_OSERR);
+    }
+    srv->files = file_watch_new(&srv->node->shared);
+    if (srv->files == NULL) {
+        err_set(&d, ERR_NOMEM, "out of memory");
         return startup_fail(&d, EX_OSERR);
     }
     if (auth_file_open(srv->settings, &users, &d)) {
@@ -333,6 +338,7 @@ server_open_flash(struct server *srv, struct err_detail *d)
 {
     struct flash_thread_config config = {
         .node = srv->node,
+        .files = srv->files,
         .id = cluster_io_id(srv->gossip),
         .has_data_dir = srv->persist != NULL,
         .has_last_ring = srv->persist != NULL && persist_last_ring(srv->persist).len > 0,
@@ -349,6 +355,7 @@ server_watch_files(struct server *srv, struct err_detail *d)
     struct renewal_parts parts = {
         .loop = &srv->loop,
         .node = srv->node,
+        .files = srv->files,
         .reload = srv->reload,
         .certs = srv->certs,
         .peer_auth = srv->peer_auth,
@@ -356,7 +363,12 @@ server_watch_files(struct server *srv, struct err_detail *d)
         .gateway = srv->gateway,
     };
 
-    return renewal_start(srv->renewal, &parts, d);
+    keyring_file_limit_waits(peer_auth_keys(srv->peer_auth));
+    if (!renewal_start(srv->renewal, &parts) || !known_names_watch(&srv->names, srv->files) ||
+        !memfile_room_watch(&srv->memfile_room, srv->files)) {
+        return err_set(d, ERR_NOMEM, "cannot start the thread for files");
+    }
+    return ERR_OK;
 }
 
 static int
@@ -373,6 +385,7 @@ server_start(struct server *srv)
     };
     struct persist_config persist = {
         .node = srv->node,
+        .files = srv->files,
         .id = cluster_io_id(srv->gossip),
         .name = srv->settings->process.node_id,
     };
@@ -444,6 +457,7 @@ server_stop(struct server *srv)
         !maintenance_sweep_prefixes(srv->node, srv->persist == NULL)) {
         srv->memfile.is_used = false;
     }
+    file_watch_finish(srv->files);
     persist_close(srv->persist, snapshot_until);
     srv->persist = NULL;
     if (srv->flash != NULL) {
@@ -452,7 +466,6 @@ server_stop(struct server *srv)
         stop_deadline_extend(clock_now() + 2 * time); /* the same again for the device's cache */
         flash_thread_save(srv->flash, slice_of(srv->ring.ptr, srv->ring.len), time);
     }
-    known_names_check(&srv->names);
     run_marker_close(srv->runs && srv->code == 0); /* within the deadline: its disk may hang */
     stop_deadline_extend(INT64_MAX); /* a memory file that is not saved completely is lost */
     memfile_save(&srv->memfile, srv->node, slice_of(srv->ring.ptr, srv->ring.len));
@@ -470,6 +483,7 @@ server_stop(struct server *srv)
     srv->gateway = NULL;
     peer_auth_close(srv->peer_auth);
     srv->peer_auth = NULL;
+    file_watch_free(srv->files);
     renewal_free(srv->renewal);
     loop_fini(&srv->loop);
     cyrus_close(srv->cyrus); /* last, because it may block */

@@ -91,9 +91,6 @@ server_on_signal(struct ev_loop *ev, struct ev_signal *w, int events)
         }
         logger_reopen();
         renewal_force(srv->renewal);
-        if (srv->state == SERVER_SERVING) {
-            systemd_notify("READY=1");
-        }
         return;
     }
     server_obey(srv); /* a client's request may have come first */
@@ -194,7 +191,7 @@ server_follow_logins(struct server *srv)
 {
     const char *users = auth_users(srv->node->auth);
 
-    known_names_save(&srv->names, srv->node, &srv->loop);
+    known_names_save(&srv->names, srv->node, srv->files);
     if (users != srv->users) {
         srv->users = users;
         worker_threads_follow_settings(srv->workers);
@@ -207,6 +204,9 @@ server_follow_settings(struct server *srv)
 {
     struct node *n = srv->node;
 
+    if (keyring_file_poll(peer_auth_keys(srv->peer_auth))) {
+        cluster_io_keys_tell_saved(srv->gossip);
+    }
     n->config.unsaved[SETTING_cluster_keys] =
         keyring_file_is_outdated(peer_auth_keys(srv->peer_auth));
     own_findings_set(n, FINDING_key_retired,
@@ -275,7 +275,9 @@ server_events_poll(void *arg)
     cluster_io_poll(srv->gossip);
     gateway_io_poll(srv->gateway);
     if (srv->workers != NULL) {
-        renewal_poll(srv->renewal);
+        if (renewal_poll(srv->renewal) && srv->state == SERVER_SERVING) {
+            systemd_notify("READY=1"); /* the reload has ended */
+        }
         server_follow_logins(srv);
         server_follow_settings(srv);
         server_follow_regions(srv);

@@ -35,6 +35,7 @@ enum server_state {
 struct server {
     struct settings       *settings;
     struct config_reload  *reload;
+    struct file_watch     *files;
     struct renewal        *renewal;
     struct known_names     names;
     const char            *users; /* auth_users() when the connections were last checked */

@@ -79,6 +79,8 @@ void cluster_io_keys_reload(struct cluster_io *g);
 /* Does the next step of the rotation to keyring_file_wanted(), once all live members and connected
  * gateways have the last one.  NULL is allowed. */
 void cluster_io_keys_step(struct cluster_io *g);
+/* Tells the other members whether the key file has been written.  NULL is allowed. */
+void cluster_io_keys_tell_saved(struct cluster_io *g);
 /* Passes the progress of other threads to membership.  Call after each loop iteration.  NULL is
  * allowed. */
 void cluster_io_poll(struct cluster_io *g);

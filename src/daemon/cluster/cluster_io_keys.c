@@ -37,6 +37,15 @@ cluster_io_keys_show(struct node *n, const struct keyring *ring)
 }
 
 void
+cluster_io_keys_tell_saved(struct cluster_io *g)
+{
+    if (g != NULL) {
+        membership_keys_saved(g->membership,
+                              keyring_file_are_saved(peer_auth_keys(g->config.peer_auth)));
+    }
+}
+
+void
 cluster_io_keys_begin(struct cluster_io *g)
 {
     struct keyring_file *keys = peer_auth_keys(g->config.peer_auth);
@@ -46,7 +55,7 @@ cluster_io_keys_begin(struct cluster_io *g)
     if (ring != NULL) {
         cluster_io_keys_show(g->config.node, ring);
         keyring_file_try(keys); /* as the unprivileged user */
-        membership_keys_saved(g->membership, keyring_file_are_saved(keys));
+        cluster_io_keys_tell_saved(g);
     } else if (!cluster_sockets_are_local(&g->places)) {
         log_line(LOG_LEVEL_WARNING,
                  "cluster: traffic between nodes is not encrypted; any host that reaches port %u "
@@ -60,7 +69,7 @@ cluster_io_keys_take(struct cluster_io *g, const struct keyring *ring)
     struct keyring_file *keys = peer_auth_keys(g->config.peer_auth);
 
     keyring_file_take(keys, ring);
-    membership_keys_saved(g->membership, keyring_file_are_saved(keys));
+    cluster_io_keys_tell_saved(g);
     cluster_io_keys_show(g->config.node, ring);
 }
 
@@ -135,7 +144,7 @@ cluster_io_keys_reload(struct cluster_io *g)
         cluster_io_apply(g, &out);
         secret_wipe(&ring, sizeof ring);
     } else if (keys != NULL) {
-        membership_keys_saved(g->membership, keyring_file_are_saved(keys));
+        cluster_io_keys_tell_saved(g);
     }
     secret_wipe_stack(); /* it held the key file */
 }

@@ -2,7 +2,7 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "daemon/flash/read_pool.h"
-#include "daemon/os/file_place.h"
+#include "daemon/os/file_watch.h"
 #include "daemon/os/store_team.h"
 #include "daemon/os/systemd.h"
 #include "daemon/os/thread.h"
@@ -253,22 +253,10 @@ values_load(struct flash_thread *t)
     t->config.loaded(t->config.arg);
 }
 
-static void
-places_check(struct flash_thread *t)
-{
-    bool is_lost = false;
-
-    for (unsigned i = 0; i < t->file.files; i++) {
-        is_lost |= file_place_is_lost(&t->place[i]);
-    }
-    metric_set(&t->config.node->flash_metrics, M_FILE_REMOVED, is_lost);
-}
-
 static void *
 thread_main(void *arg)
 {
     struct flash_thread *t = arg;
-    usec_t checked = 0;
 
     thread_begin("mp-flash");
     if (atomic_load(&t->phase) == PHASE_LOADS) {
@@ -283,10 +271,6 @@ thread_main(void *arg)
             events_publish(t, t->writer->ctx);
             t->config.wake(t->config.arg, waiting | watches_take_ready(t->config.node->watches));
         }
-        if (clock_now() - checked >= USEC_PER_SEC) {
-            checked = clock_now();
-            places_check(t);
-        }
         thread_worker_sleep(&t->thread, sleep);
     }
     panic_thread_stop();
@@ -298,6 +282,13 @@ flash_thread_start(struct flash_thread *t, struct err_detail *d)
 {
     if (t == NULL) {
         return ERR_OK;
+    }
+    for (const struct file_place *p = t->place; p < t->place + t->file.files; p++) {
+        struct file_watch_row row = { .kind = FILE_WATCH_HELD, .path = p->path, .place = p };
+
+        if (!file_watch_add(t->config.files, &row)) {
+            return err_set(d, ERR_NOMEM, "cannot start the thread for files");
+        }
     }
     t->runs = thread_worker_start(&t->thread, thread_main, t);
     return t->runs ? ERR_OK : err_set(d, ERR_NOMEM, "cannot start the flash thread");

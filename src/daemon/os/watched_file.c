@@ -42,8 +42,10 @@ event_apply(struct watched_file *f, const struct inotify_event *e, const char *n
 
     if ((e->mask & IN_Q_OVERFLOW) != 0 || is_named) { /* an overflow may have lost the close */
         f->is_open = (e->mask & IN_MODIFY) != 0;
+        f->changes++;
     } else if (e->wd == f->watch && (e->mask & WRITES) != 0) {
         f->is_open = (e->mask & IN_CLOSE_WRITE) == 0;
+        f->changes++;
     }
     if (is_named && (e->mask & IN_MOVED_TO) != 0) {
         f->inode = 0; /* the new file may reuse the number */
@@ -107,6 +109,7 @@ watched_file_check(struct watched_file *f, int inotify)
     uint64_t digest = f->digest, stamp = f->stamp;
     struct stat st = { 0 };
 
+    f->changes++;
     /* A folder that only root can enter hides the file; that is no change. */
     if (f->path == NULL || (stat(f->path, &st) < 0 && errno == EACCES)) {
         return false;
@@ -133,7 +136,7 @@ watched_file_init(struct watched_file *f, const char *path, int inotify)
 {
     struct stat st;
 
-    *f = (struct watched_file){ 0 };
+    *f = (struct watched_file){ .changes = f->changes + 1 };
     if (path != NULL && stat(path, &st) == 0 && S_ISREG(st.st_mode)) {
         f->path = path;
         (void)watched_file_check(f, inotify);
@@ -158,4 +161,5 @@ void
 watched_file_accept(struct watched_file *f)
 {
     f->needs_line_end = f->ends_line;
+    f->changes++;
 }

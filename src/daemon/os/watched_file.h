@@ -16,7 +16,8 @@
 /* Zeroed: watches nothing, and never changes. */
 struct watched_file {
     const char *path;
-    uint64_t digest; /* of the content; 0: unreadable */
+    uint64_t digest;  /* of the content; 0: unreadable */
+    uint64_t changes; /* rises whenever a call may have changed the struct */
     /* Private. */
     uint64_t stamp, inode;
     const char *defect;  /* that stat() shows, or NULL */

@@ -2,9 +2,11 @@
 #include "base/buf.h"
 #include "base/lines.h"
 #include "base/log.h"
+#include "base/panic.h"
 #include "crypto/hmac.h"
 #include "crypto/secret.h"
 #include "daemon/os/small_file.h"
+#include "daemon/os/thread.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -25,6 +27,21 @@
  * The number is the digest of the file's keys, so that editing them cancels the goal. */
 #define GOAL_FORMAT "# secret: rotating from %08x to "
 
+/* For a write.  A rotation relies on its result, and a working disk has it sooner. */
+#define WRITE_WAIT (250 * USEC_PER_MSEC)
+
+/* A write for the thread mp-keys.  Without keys it only tries whether the folder is writable. */
+struct write_job {
+    struct keyring ring, wanted;
+    bool           has_worked;
+};
+
+enum write_state {
+    WRITE_NONE,
+    WRITE_RUNS,     /* the thread has the job */
+    WRITE_OUTDATED, /* ... and the keys have changed since, so another has to follow */
+};
+
 struct keyring_file {
     const char     *path;
     const char     *cluster;
@@ -39,6 +56,12 @@ struct keyring_file {
     size_t          retired_count; /* including the forgotten ones */
     _Atomic(usec_t) refused_until; /* a peer has presented a retired key */
     struct timespec first_mtime;   /* of the file at the start */
+    bool            limits_waits;
+    enum write_state write;
+    struct write_job job;
+    pthread_t       writer;
+    bool            has_written; /* the thread has ended the job; protected by lock */
+    pthread_cond_t  written;
 };
 
 /* -- the file ---------------------------------------------------------------------------------- */
@@ -140,6 +163,9 @@ ring_read(const char *path, struct keyring *ret, struct keyring *ret_goal, struc
 static err_t
 ring_reread(const struct keyring_file *k, struct keyring *ret, struct err_detail *d)
 {
+    if (k->write != WRITE_NONE) {
+        return err_set(d, ERR_IO, "cluster_keys: %.150s: %s", k->path, "a write has not ended");
+    }
     err_t e = ring_read(k->path, ret, NULL, d);
 
     if (!e && strcmp(ret->tenant, k->tenant) != 0) {
@@ -149,15 +175,12 @@ ring_reread(const struct keyring_file *k, struct keyring *ret, struct err_detail
     return e;
 }
 
-void
-keyring_file_try(struct keyring_file *k)
+static bool
+file_try(const struct keyring_file *k)
 {
     struct buf name = { 0 };
     int error = ENOMEM;
 
-    if (k == NULL) {
-        return;
-    }
     if (buf_printf(&name, "%s.new", k->path) && buf_add(&name, "", 1)) {
         error = small_file_replace(name.ptr, SLICE(""));
         (void)unlink(name.ptr);
@@ -168,7 +191,7 @@ keyring_file_try(struct keyring_file *k)
                  "this node cannot rejoin", k->path, strerror(error));
     }
     buf_free(&name);
-    k->saved = error == 0;
+    return error == 0;
 }
 
 /* Replaces the file atomically.  Returns false on failure. */
@@ -194,6 +217,160 @@ ring_write(const char *path, const struct keyring *ring, const struct keyring *g
     return error == 0;
 }
 
+/* Finds the tenant that the file names now; a missing or invalid file counts as k's.  Returns false
+ * if the file has been replaced by one that this process may not read. */
+static bool
+file_tenant(const struct keyring_file *k, char ret[KEYRING_TENANT_MAX + 1])
+{
+    char text[FILE_MAX];
+    struct err_detail unused;
+    struct keyring ring;
+    struct stat st;
+    size_t len = 0;
+    err_t e = file_read(k->path, text, &len, &st);
+    bool is_hidden = e == ERR_IO && errno == EACCES && stat(k->path, &st) == 0 &&
+                     memcmp(&st.st_mtim, &k->first_mtime, sizeof st.st_mtim) != 0;
+
+    e = e ? e : keyring_parse(slice_of(text, len), &ring, &unused);
+    memcpy(ret, e ? k->tenant : ring.tenant, sizeof k->tenant);
+    secret_wipe(text, sizeof text);
+    secret_wipe(&ring, sizeof ring);
+    return !is_hidden;
+}
+
+/* A file that awaits a restart keeps its tenant, and never gets the cluster's keys. */
+static bool
+file_save(const struct keyring_file *k, const struct write_job *job)
+{
+    char tenant[sizeof k->tenant];
+    struct keyring derived;
+    bool is_known = file_tenant(k, tenant);
+
+    if (is_known && strcmp(tenant, k->tenant) == 0) {
+        return ring_write(k->path, &job->ring, &job->wanted);
+    }
+    if (is_known && keyring_derive(&job->ring, tenant, &derived)) {
+        bool ret = ring_write(k->path, &derived, &(struct keyring){ 0 });
+
+        secret_wipe(&derived, sizeof derived);
+        return ret;
+    }
+    log_line(LOG_LEVEL_WARNING,
+             "cluster_keys: %.150s is unreadable or for another tenant, so it does not get the "
+             "changed keys; replace it before a restart", k->path);
+    return false;
+}
+
+/* -- the thread that writes -------------------------------------------------------------------- */
+
+static void *
+writer_main(void *arg)
+{
+    struct keyring_file *k = arg;
+
+    thread_begin("mp-keys");
+    k->job.has_worked = k->job.ring.count > 0 ? file_save(k, &k->job) : file_try(k);
+    secret_wipe_stack();
+    (void)pthread_mutex_lock(&k->lock);
+    k->has_written = true;
+    (void)pthread_cond_signal(&k->written);
+    (void)pthread_mutex_unlock(&k->lock);
+    panic_thread_stop();
+    return NULL;
+}
+
+static void
+write_begin(struct keyring_file *k, bool has_keys)
+{
+    if (has_keys) {
+        k->job.ring = k->ring;
+        k->job.wanted = k->wanted;
+    }
+    k->saved = k->has_written = false;
+    k->write = thread_start(&k->writer, writer_main, k) ? WRITE_RUNS : WRITE_NONE;
+    if (k->write == WRITE_NONE) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cluster_keys: %.150s is not writable: %s; after a key rotation and a restart "
+                 "this node cannot rejoin", k->path, "no thread can be started");
+        secret_wipe(&k->job, sizeof k->job);
+    }
+}
+
+static void
+write_end(struct keyring_file *k)
+{
+    bool is_outdated = k->write == WRITE_OUTDATED;
+
+    (void)pthread_join(k->writer, NULL);
+    k->write = WRITE_NONE;
+    k->saved = k->job.has_worked;
+    if (k->saved && k->job.ring.count > 0) {
+        k->file = keyring_digest(&k->job.ring);
+    }
+    secret_wipe(&k->job, sizeof k->job);
+    if (is_outdated) {
+        write_begin(k, true);
+    }
+}
+
+/* Waits for the pending writes; with limits_waits, for that time at most. */
+static void
+write_await(struct keyring_file *k, usec_t time)
+{
+    usec_t end = clock_now() + time;
+
+    for (bool has_ended = true; has_ended && k->write != WRITE_NONE;) {
+        (void)pthread_mutex_lock(&k->lock);
+        while (!k->has_written && (!k->limits_waits || clock_now() < end)) {
+            thread_cond_wait(&k->written, &k->lock,
+                             k->limits_waits ? end - clock_now() : USEC_PER_SEC);
+        }
+        has_ended = k->has_written;
+        (void)pthread_mutex_unlock(&k->lock);
+        if (has_ended) {
+            write_end(k);
+        }
+    }
+}
+
+static void
+ring_save(struct keyring_file *k)
+{
+    if (k->write != WRITE_NONE) {
+        k->write = WRITE_OUTDATED;
+        return;
+    }
+    write_begin(k, true);
+    write_await(k, WRITE_WAIT);
+}
+
+void
+keyring_file_try(struct keyring_file *k)
+{
+    if (k != NULL && k->write == WRITE_NONE) {
+        write_begin(k, false);
+        write_await(k, WRITE_WAIT);
+    }
+}
+
+void
+keyring_file_limit_waits(struct keyring_file *k)
+{
+    if (k != NULL) {
+        k->limits_waits = true;
+    }
+}
+
+bool
+keyring_file_poll(struct keyring_file *k)
+{
+    if (k == NULL || k->write == WRITE_NONE) {
+        return false;
+    }
+    write_await(k, 0);
+    return k->write == WRITE_NONE;
+}
+
 /* -- the ring ---------------------------------------------------------------------------------- */
 
 err_t
@@ -217,6 +394,7 @@ keyring_file_open(const char *path, const char *cluster, struct keyring_file **r
     k->is_resumed = k->wanted.count > 0;
     k->first_mtime = stat(path, &st) == 0 ? st.st_mtim : k->first_mtime;
     (void)pthread_mutex_init(&k->lock, NULL);
+    thread_cond_init(&k->written);
     *ret = k;
     return ERR_OK;
 }
@@ -225,6 +403,9 @@ void
 keyring_file_close(struct keyring_file *k)
 {
     if (k != NULL) {
+        k->limits_waits = false;
+        write_await(k, 0);
+        (void)pthread_cond_destroy(&k->written);
         (void)pthread_mutex_destroy(&k->lock);
         secret_free(k, sizeof *k);
     }
@@ -240,51 +421,6 @@ const char *
 keyring_file_tenant(const struct keyring_file *k)
 {
     return k != NULL ? k->tenant : "";
-}
-
-/* Finds the tenant that the file names now; a missing or invalid file counts as k's.  Returns false
- * if the file has been replaced by one that this process may not read. */
-static bool
-file_tenant(const struct keyring_file *k, char ret[KEYRING_TENANT_MAX + 1])
-{
-    char text[FILE_MAX];
-    struct err_detail unused;
-    struct keyring ring;
-    struct stat st;
-    size_t len = 0;
-    err_t e = file_read(k->path, text, &len, &st);
-    bool is_hidden = e == ERR_IO && errno == EACCES && stat(k->path, &st) == 0 &&
-                     memcmp(&st.st_mtim, &k->first_mtime, sizeof st.st_mtim) != 0;
-
-    e = e ? e : keyring_parse(slice_of(text, len), &ring, &unused);
-    memcpy(ret, e ? k->tenant : ring.tenant, sizeof k->tenant);
-    secret_wipe(text, sizeof text);
-    secret_wipe(&ring, sizeof ring);
-    return !is_hidden;
-}
-
-/* A file that awaits a restart keeps its tenant, and never gets the cluster's keys. */
-static void
-ring_save(struct keyring_file *k)
-{
-    char tenant[sizeof k->tenant];
-    struct keyring derived;
-    bool is_known = file_tenant(k, tenant);
-
-    if (is_known && strcmp(tenant, k->tenant) == 0) {
-        k->saved = ring_write(k->path, &k->ring, &k->wanted);
-    } else if (is_known && keyring_derive(&k->ring, tenant, &derived)) {
-        k->saved = ring_write(k->path, &derived, &(struct keyring){ 0 });
-        secret_wipe(&derived, sizeof derived);
-    } else {
-        log_line(LOG_LEVEL_WARNING,
-                 "cluster_keys: %.150s is unreadable or for another tenant, so it does not get the "
-                 "changed keys; replace it before a restart", k->path);
-        k->saved = false;
-    }
-    if (k->saved) {
-        k->file = keyring_digest(&k->ring);
-    }
 }
 
 bool

@@ -26,6 +26,11 @@ struct keyring keyring_file_ring(const struct keyring_file *k);
 /* Returns the tenant of these keys; empty for the cluster's.  It never changes: a file of
  * another kind is an error.  k may be NULL.  Any thread. */
 const char *keyring_file_tenant(const struct keyring_file *k);
+/* Lets later calls wait only briefly for a write, which a thread of its own does.  An unfinished
+ * write counts as failed.  k may be NULL.  Owner thread. */
+void keyring_file_limit_waits(struct keyring_file *k);
+/* Returns true if such a write has just ended.  k may be NULL.  Owner thread. */
+bool keyring_file_poll(struct keyring_file *k);
 /* Warns if the file cannot be written.  k may be NULL.  Owner thread. */
 void keyring_file_try(struct keyring_file *k);
 /* Reloads the file.  Returns true and fills *ret if its keys were edited; keyring_file_take()

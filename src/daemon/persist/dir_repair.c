@@ -1,7 +1,5 @@
 #include "daemon/persist/dir_repair.h"
 #include "base/log.h"
-#include "daemon/persist/ring_file.h"
-#include "types/metrics.h"
 
 /* A copy in the directory's place lacks the later changes, so the next start must set it aside.
  * One that another node uses is left alone. */
@@ -20,32 +18,27 @@ copy_mark(const char *path)
     vfs_close(v);
 }
 
-static void
-place_check(struct dir_repair *r, struct metrics *m)
+void
+dir_repair_lost(void *arg, bool is_new)
 {
-    bool is_lost = file_place_is_lost(&r->place);
+    const struct dir_repair *r = arg;
 
-    if (is_lost && !r->is_lost) {
+    if (is_new) {
         log_line(LOG_LEVEL_ERROR,
                  "disk: %.200s was removed, moved or replaced; a restart from there starts with an "
                  "empty cache",
                  r->place.path);
     }
-    if (is_lost) {
-        copy_mark(r->place.path);
-    }
-    r->is_lost = is_lost;
-    metric_set(m, M_FILE_REMOVED, is_lost);
+    copy_mark(r->place.path);
 }
 
 void
-dir_repair_step(struct dir_repair *r, struct metrics *m)
+dir_repair_check(void *arg)
 {
+    const struct dir_repair *r = arg;
     struct vfs *v = r->dir->vfs;
     struct vfs_file *marker = NULL;
 
-    place_check(r, m);
-    ring_file_check(r->ring);
     if (vfs_identify(v, "owner").inode != 0 ||
         datadir_renew_owner(v, r->dir->node, r->name, NULL)) {
         return;

@@ -1,5 +1,6 @@
 #include "daemon/persist/persist.h"
 #include "base/log.h"
+#include "daemon/os/file_watch.h"
 #include "daemon/os/thread_team.h"
 #include "daemon/persist/dir_repair.h"
 #include "daemon/persist/persist_quarantine.h"
@@ -126,7 +127,7 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
         room_warn(&p->dir, s);
         last_ring_read(p);
         p->ring = ring_file_new(&p->dir);
-        p->repair = (struct dir_repair){ .dir = &p->dir, .ring = p->ring, .name = config->name };
+        p->repair = (struct dir_repair){ .dir = &p->dir, .name = config->name };
         file_place_init(&p->repair.place, path);
     }
     if (!e && p->ring == NULL) {
@@ -236,11 +237,30 @@ team_start(struct persist *p)
     }
 }
 
+static err_t
+files_watch(struct persist *p, struct err_detail *d)
+{
+    const char *path = p->repair.place.path;
+    const struct file_watch_row rows[] = {
+        { FILE_WATCH_HELD, path, &p->repair.place, .lost = dir_repair_lost, .arg = &p->repair },
+        { FILE_WATCH_STATE, path, .check = dir_repair_check, .arg = &p->repair },
+        { FILE_WATCH_STATE, path, .check = ring_file_check, .arg = p->ring },
+        { FILE_WATCH_STATE, path, .check = vote_file_check, .arg = p->votes },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        if (rows[i].arg != NULL && !file_watch_add(p->config.files, &rows[i])) {
+            return err_set(d, ERR_NOMEM, "cannot start the thread for files");
+        }
+    }
+    return ERR_OK;
+}
+
 err_t
 persist_serve(struct persist *p, struct worker_threads *workers, struct err_detail *d)
 {
     struct wal_thread_config writer = {
-        .node = p->config.node, .dir = &p->dir, .ring = p->ring, .repair = &p->repair,
+        .node = p->config.node, .dir = &p->dir, .ring = p->ring,
         .stop = persist_on_news, .arg = p,
     };
     struct snapshot_thread_config snapshots = { .node = p->config.node, .dir = &p->dir };
@@ -264,7 +284,8 @@ persist_serve(struct persist *p, struct worker_threads *workers, struct err_deta
     snapshots.writer = p->writer;
     snapshots.log_bytes = p->sum.log_bytes;
     snapshots.last_bytes = p->sum.bytes - p->sum.log_bytes;
-    return snapshot_thread_start(&snapshots, &p->snapshots, d);
+    e = snapshot_thread_start(&snapshots, &p->snapshots, d);
+    return e ? e : files_watch(p, d);
 }
 
 void

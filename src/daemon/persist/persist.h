@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+struct file_watch;
 struct last_run_files;
 struct node;
 struct persist;
@@ -18,6 +19,7 @@ struct worker_threads;
 
 struct persist_config {
     struct node *node;    /* not owned */
+    struct file_watch *files; /* not owned; file_watch_finish() must precede persist_close() */
     node_id      id;      /* of a cluster's node, else 0 */
     const char  *name;    /* node_id, "" if it has none; not owned */
     /* persist_is_ready(), persist_wants_stop() or node->votes_saved may have changed.  Any

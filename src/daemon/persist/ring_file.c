@@ -54,8 +54,9 @@ ring_file_append(struct ring_file *f, struct slice more)
 }
 
 void
-ring_file_check(struct ring_file *f)
+ring_file_check(void *arg)
 {
+    struct ring_file *f = arg;
     struct buf found = { 0 };
 
     if (datadir_read_state(f->dir, DATADIR_RING, &found, NULL)) {

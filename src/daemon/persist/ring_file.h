@@ -19,7 +19,7 @@ void ring_file_set(struct ring_file *f, struct slice saved_ring);
 /* Appends to them, if this run has set any. */
 void ring_file_append(struct ring_file *f, struct slice more);
 /* Lets the next step write the entries again if another program has removed or changed the file.
- * The log writer's thread. */
-void ring_file_check(struct ring_file *f);
+ * For daemon/os/file_watch.h; arg is the struct ring_file. */
+void ring_file_check(void *arg);
 /* Writes the file if the entries have changed.  The log writer's thread. */
 void ring_file_step(struct ring_file *f);

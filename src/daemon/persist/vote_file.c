@@ -14,9 +14,10 @@
 struct vote_file {
     struct vote_file_config config;
     struct buf              last;
-    struct thread_worker    thread; /* its lock protects the next two */
-    struct buf              next;   /* empty: the file is to be removed */
+    struct thread_worker    thread; /* its lock protects the next four */
+    struct buf              bytes;  /* that the file must have; empty: it is to be removed */
     uint64_t                number;
+    uint64_t                asked, done; /* count the requests for a write, and those met */
     bool                    has_failed; /* the thread's: its last write, which was logged */
 };
 
@@ -24,6 +25,17 @@ static uint64_t
 checksum(const char *bytes, size_t len)
 {
     return htole64(hash_bytes(bytes, len));
+}
+
+static void
+bytes_set(struct vote_file *f, struct slice votes)
+{
+    uint64_t sum = checksum(votes.ptr, votes.len);
+
+    f->bytes.len = 0;
+    if (!buf_add(&f->bytes, votes.ptr, votes.len) || !buf_add(&f->bytes, &sum, sizeof sum)) {
+        f->bytes.len = 0;
+    }
 }
 
 /* Creates the file ORIGIN unless it exists. A failure only leaves a copy undetected. */
@@ -113,30 +125,32 @@ static void *
 votes_main(void *arg)
 {
     struct vote_file *f = arg;
-    struct buf bytes = { 0 };
-    uint64_t taken = 0, saved = 0;
+    struct buf bytes = { 0 }; /* a copy, so that the lock is free during the write */
+    bool is_saved = true;
 
     thread_begin("mp-votes");
     pthread_mutex_lock(&f->thread.lock);
-    while (!f->thread.stop) {
-        if (taken != f->number) {
-            buf_free(&bytes);
-            bytes = f->next;
-            f->next = (struct buf){ 0 };
-            taken = f->number;
-        }
-        if (saved == taken) {
+    while (!f->thread.stop || (is_saved && f->done != f->asked)) {
+        uint64_t asked = f->asked, number = f->number;
+
+        if (f->done == asked) {
             pthread_cond_wait(&f->thread.changed, &f->thread.lock);
             continue;
         }
+        bytes.len = 0;
+        if (f->bytes.len > 0 && !buf_add(&bytes, f->bytes.ptr, f->bytes.len)) {
+            bytes.len = 0;
+        }
         pthread_mutex_unlock(&f->thread.lock);
-        if (votes_write(f, slice_of(bytes.ptr, bytes.len))) {
-            saved = taken;
-            f->config.saved(f->config.arg, saved);
+        is_saved = votes_write(f, slice_of(bytes.ptr, bytes.len));
+        if (is_saved) {
+            f->config.saved(f->config.arg, number);
             origin_write(f->config.dir->vfs);
         }
         pthread_mutex_lock(&f->thread.lock);
-        if (saved != taken && !f->thread.stop) {
+        if (is_saved) {
+            f->done = asked;
+        } else if (!f->thread.stop) {
             thread_cond_wait(&f->thread.changed, &f->thread.lock, RETRY_EVERY);
         }
     }
@@ -164,6 +178,9 @@ vote_file_open(const struct vote_file_config *config, struct vote_file **ret, st
                  config->dir->vfs->path);
     } else {
         last_read(f);
+        if (f->last.len > 0) {
+            bytes_set(f, vote_file_last(f));
+        }
         origin_write(config->dir->vfs);
     }
     *ret = f;
@@ -179,16 +196,34 @@ vote_file_last(const struct vote_file *f)
 void
 vote_file_save(struct vote_file *f, struct slice votes, uint64_t number)
 {
-    uint64_t sum = checksum(votes.ptr, votes.len);
-
     pthread_mutex_lock(&f->thread.lock);
-    f->next.len = 0;
-    if (!buf_add(&f->next, votes.ptr, votes.len) || !buf_add(&f->next, &sum, sizeof sum)) {
-        f->next.len = 0;
-    }
+    bytes_set(f, votes);
     f->number = number;
+    f->asked++;
     pthread_mutex_unlock(&f->thread.lock);
     thread_worker_wake(&f->thread);
+}
+
+void
+vote_file_check(void *arg)
+{
+    struct vote_file *f = arg;
+    struct buf found = { 0 };
+
+    pthread_mutex_lock(&f->thread.lock);
+    uint64_t done = f->done;
+
+    pthread_mutex_unlock(&f->thread.lock);
+    bool is_read = !datadir_read_state(f->config.dir, DATADIR_VOTES, &found, NULL);
+
+    pthread_mutex_lock(&f->thread.lock);
+    if (is_read && f->asked == done && /* no write has overlapped the read */
+        !slice_eq(slice_of(found.ptr, found.len), slice_of(f->bytes.ptr, f->bytes.len))) {
+        f->asked++;
+        pthread_cond_signal(&f->thread.changed);
+    }
+    pthread_mutex_unlock(&f->thread.lock);
+    buf_free(&found);
 }
 
 void
@@ -197,7 +232,7 @@ vote_file_close(struct vote_file *f)
     if (f != NULL) {
         thread_worker_stop(&f->thread);
         buf_free(&f->last);
-        buf_free(&f->next);
+        buf_free(&f->bytes);
         free(f);
     }
 }

@@ -6,7 +6,8 @@
  * is removed: a node without votes is safe, one with outdated votes is not.
  * The file votes.origin holds its own struct vfs_identity, which no longer fits in a copy.
  *
- * Main thread. Tested in t/unit/daemon/persist/vote_file.c and t/scenarios/quorum.py.
+ * Main thread, unless noted. Tested in t/unit/daemon/persist/vote_file.c and
+ * t/scenarios/quorum.py.
  */
 #pragma once
 #include "base/slice.h"
@@ -29,5 +30,8 @@ MUST_CHECK err_t vote_file_open(const struct vote_file_config *config, struct vo
 struct slice vote_file_last(const struct vote_file *f);
 /* Saves a copy of the votes, unless later ones replace them first. number: rises with each call. */
 void vote_file_save(struct vote_file *f, struct slice votes, uint64_t number);
-/* Ends the thread after its current save. NULL is allowed. */
+/* Lets the thread write the votes again if another program has removed or changed the file. For
+ * daemon/os/file_watch.h; arg is the struct vote_file. */
+void vote_file_check(void *arg);
+/* Ends the thread after the pending save. NULL is allowed. */
 void vote_file_close(struct vote_file *f);

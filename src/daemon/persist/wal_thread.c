@@ -3,7 +3,6 @@
 #include "base/panic.h"
 #include "daemon/client/worker_threads.h"
 #include "daemon/os/thread.h"
-#include "daemon/persist/dir_repair.h"
 #include "daemon/persist/ring_file.h"
 #include "daemon/persist/wal_writer.h"
 #include "node/core/node.h"
@@ -124,9 +123,6 @@ writer_work(struct wal_thread *w, enum thread_req thread_req)
     if (clock_now() - w->checked_at >= CHECK_EVERY || thread_req == THREAD_REQ_SYNC) {
         w->checked_at = clock_now();
         wal_writer_check_files(w->wal_writer);
-        if (w->config.repair != NULL) {
-            dir_repair_step(w->config.repair, &w->config.node->disk);
-        }
     }
     ring_file_step(w->config.ring);
     w->is_busy = false;

@@ -13,14 +13,12 @@ struct ring_file;
 struct node;
 struct wal_writer;
 struct worker_threads;
-struct dir_repair;
 struct wal_thread;
 
 struct wal_thread_config {
     struct node      *node; /* not owned; node->wal is there */
     struct datadir   *dir;  /* not owned */
     struct ring_file *ring; /* not owned */
-    struct dir_repair *repair; /* not owned; may be NULL */
     struct slice      notes; /* see struct wal_writer_config */
     /* wal_writer_wants_stop().  Called in the writer's thread, or by wal_thread_watch(). */
     void          (*stop)(void *arg);

@@ -1,6 +1,6 @@
 #include "host_log.h"
 #include "daemon/client/worker_threads.h"
-#include "daemon/os/file_place.h"
+#include "daemon/os/file_watch.h"
 #include "daemon/os/systemd.h"
 #include "daemon/os/thread.h"
 #include "daemon/persist/persist.h"
@@ -24,6 +24,7 @@ struct host_log {
 
     /* Of the process. */
     struct persist *persist;
+    struct file_watch *files;
     struct thread_worker watch; /* stands for the timer of the main thread */
     bool is_watched;
     struct timer stop; /* for on_disk_error=stop */
@@ -119,7 +120,11 @@ log_on_news(void *arg)
 static void
 log_open(struct host *h)
 {
+    h->log->files = file_watch_new(&h->node->shared);
+    sim_need(h->log->files != NULL);
+
     struct persist_config config = { .node = h->node,
+                                     .files = h->log->files,
                                      .id = settings_has_cluster(&h->settings) ? h->id : 0,
                                      .name = h->settings.process.node_id,
                                      .changed = log_on_news,
@@ -250,6 +255,8 @@ log_unwatch(struct host_log *l)
         thread_worker_stop(&l->watch);
         l->is_watched = false;
     }
+    file_watch_finish(l->files);
+    file_watch_free(l->files);
 }
 
 static void
