@@ -23,7 +23,9 @@
 #include "types/live_map.h"
 
 #define FLASH_WRITER_WAIT   (50 * USEC_PER_MSEC)  /* for the next block: flash_patience() */
-#define FLASH_WRITER_GRACE  (250 * USEC_PER_MSEC) /* the same, if the device is seldom late */
+#define FLASH_WRITER_GRACE  (250 * USEC_PER_MSEC) /* the same, out of FLASH_WRITER_BUDGET */
+#define FLASH_WRITER_BUDGET (2 * USEC_PER_SEC)    /* of waits beyond flash_patience(), */
+#define FLASH_BUDGET_PERIOD (10 * USEC_PER_SEC)   /* which this time refills evenly */
 #define FLASH_TROUBLE_LASTS (30 * USEC_PER_SEC)   /* after its last sign */
 
 enum flash_trouble {
@@ -46,7 +48,8 @@ struct flash {
     _Atomic uint64_t waiting;     /* the workers that want to be woken at the next, as bits */
     _Atomic uint64_t demand;      /* bytes of the largest write that waits */
     _Atomic uint64_t block_bytes; /* of the values in the block that makes room, or in the last */
-    _Atomic usec_t grace_at;      /* from then on a wait may last FLASH_WRITER_GRACE */
+    _Atomic usec_t refilled_at;   /* from then on FLASH_WRITER_BUDGET is whole */
+    _Atomic usec_t charged_until; /* end of the last wait that was taken from it */
     _Atomic bool drops_leftovers; /* the resync has confirmed all that it will */
 
     _Atomic bool is_rationed; /* flash_write_rate holds the writes back */

@@ -1,4 +1,5 @@
 #include "node/flash/flash_admit.h"
+#include "base/num.h"
 #include "cluster/view.h"
 #include "node/flash/flash_health.h"
 #include "node/flash/flash_read_impl.h"
@@ -9,7 +10,7 @@
 #define CREDIT_SHARE 1024u       /* of the memory limit, if that is more */
 #define CREDIT_MAX   (64 << 10)  /* of one worker */
 #define ITEM_BYTES   64u         /* besides key and value, at most */
-#define GRACE_EVERY  (10 * USEC_PER_SEC)
+#define REFILL_RATIO (FLASH_BUDGET_PERIOD / FLASH_WRITER_BUDGET)
 #define ASK_EVERY    (5 * USEC_PER_MSEC) /* while the flash thread has found nothing to do */
 
 static void
@@ -104,6 +105,39 @@ flash_admit_bytes(const struct command *c)
            (c->value.ptr || c->value_len < FLASH_ADMIT_PIECE ? c->value_len : FLASH_ADMIT_PIECE);
 }
 
+static usec_t
+time_max(usec_t a, usec_t b)
+{
+    return a > b ? a : b;
+}
+
+static usec_t
+budget_left(const struct flash *f, usec_t now)
+{
+    usec_t refills_in = time_max(atomic_load(&f->refilled_at) - now, 0);
+
+    return time_max(FLASH_WRITER_BUDGET - refills_in / REFILL_RATIO, 0);
+}
+
+/* Workers that wait at the same time are charged for it once. */
+static void
+budget_charge(struct flash *f, usec_t from, usec_t until)
+{
+    usec_t charged = atomic_load(&f->charged_until), was, is;
+
+    do {
+        if (until <= from || until <= charged) {
+            return;
+        }
+    } while (!atomic_compare_exchange_weak(&f->charged_until, &charged, until));
+    from = time_max(from, charged);
+    was = atomic_load(&f->refilled_at);
+    do {
+        is = num_min_i64(time_max(was, from) + (until - from) * REFILL_RATIO,
+                         until + FLASH_BUDGET_PERIOD);
+    } while (!atomic_compare_exchange_weak(&f->refilled_at, &was, is));
+}
+
 static bool
 writers_wait(const struct worker *w)
 {
@@ -123,7 +157,7 @@ wait_begin(struct worker *w, size_t bytes)
     if (!writers_wait(w)) {
         w->flash->progress = progress;
         w->flash->waits_since = w->now;
-        w->flash->is_patient = w->now >= atomic_load(&f->grace_at) || copies_are_at_stake(w);
+        w->flash->budget = copies_are_at_stake(w) ? FLASH_WRITER_GRACE : budget_left(f, w->now);
         w->flash->steps_down = false;
     }
     metric_add(&w->metrics, M_FLASH_WRITER_WAITS, 1);
@@ -183,7 +217,7 @@ wait_end(const struct worker *w)
     usec_t part = SETTINGS_LIVE(w->node->settings->cluster.peer_timeout) / 4;
 
     grace = w->view != NULL && part < grace ? part : grace;
-    time = w->flash->is_patient && grace > time ? grace : time;
+    time = time_max(time, num_min_i64(time + w->flash->budget, grace));
     return w->flash->waits_since + time + (w->flash->steps_down ? grace : 0);
 }
 
@@ -222,9 +256,7 @@ flash_admit_poll(struct worker *w)
             return;
         }
     }
-    if (w->flash->is_patient && w->now - w->flash->waits_since >= flash_patience(f)) {
-        atomic_store(&f->grace_at, w->now + GRACE_EVERY);
-    }
+    budget_charge(f, w->flash->waits_since + flash_patience(f), num_min_i64(w->now, wait_end(w)));
     blocked_end_all(w, BLOCKED_FLASH_ROOM);
     while (w->flash->links != NULL) {
         flash_admit_link_wake(w->flash->links->peer);

@@ -4,8 +4,9 @@
  *
  * A write waits for the flash thread while free memory is nearly used up, so that nothing is
  * evicted while the file has room.  After FLASH_WRITER_WAIT without a block, writes evict instead.
- * Good devices pause now and then too, so one wait in ten seconds may last FLASH_WRITER_GRACE.
- * With copies at all or quorum each wait may, and the node then steps down before it evicts.
+ * Good devices pause now and then too, so a wait may last FLASH_WRITER_GRACE while the node has
+ * some of its FLASH_WRITER_BUDGET left.  With copies at all or quorum each wait may, and the node
+ * then steps down before it evicts.
  *
  * A link from another node is not blocked by that wait.  It parks its writes (peer_parked.h).
  *

@@ -47,7 +47,7 @@ struct flash_reader {
     struct flash_admit_wait *links;
     uint64_t progress;  /* flash.progress when the first client blocked, */
     usec_t waits_since; /* and the time; */
-    bool is_patient;    /* that wait may last FLASH_WRITER_GRACE */
+    usec_t budget;      /* what that wait may add to flash_patience() */
     bool steps_down;    /* they also wait for the node to hand its keys over */
 
     /* flash_admit_value.c */

@@ -446,18 +446,49 @@ Test(flash_reply, resync_that_waits_for_room_makes_the_flash_thread_free_enough)
     cr_expect(page_pull_is_due(&link, &pull, pull.asked));
 }
 
-Test(flash_reply, writer_waits_long_only_once_in_ten_seconds)
+/* Lets a writer wait for a device that pauses for that time. */
+static void
+device_pause(usec_t time)
 {
-    static const usec_t wait[] = { FLASH_WRITER_GRACE, FLASH_WRITER_WAIT, FLASH_WRITER_GRACE };
+    (void)set_until_blocked();
+    flash_rig_pass(&r, time);
+    r.holds_writer = false;
+    cr_expect_str_eq(say(""), "STORED\r\n");
+}
 
-    for (size_t i = 0; i < sizeof wait / sizeof *wait; i++) {
+Test(flash_reply, device_that_pauses_each_second_causes_no_eviction)
+{
+    for (int i = 0; i < 12; i++) {
+        device_pause(150 * USEC_PER_MSEC);
+        flash_rig_pass(&r, 850 * USEC_PER_MSEC);
+    }
+    cr_expect_eq(metric(M_EVICTIONS), 0);
+    cr_expect_eq(flash_troubles(n.node->flash, n.now), 0);
+    (void)set_until_blocked();
+    cr_expect_eq(flash_admit_due(n.worker), n.now + FLASH_WRITER_GRACE);
+}
+
+Test(flash_reply, writers_wait_long_only_while_the_budget_lasts)
+{
+    const usec_t pause = FLASH_WRITER_GRACE - 1;
+    usec_t spent = 0;
+
+    for (;; spent += pause - FLASH_WRITER_WAIT) {
+        cr_assert_lt(spent, 2 * FLASH_WRITER_BUDGET);
         (void)set_until_blocked();
-        cr_expect_eq(flash_admit_due(n.worker), n.now + wait[i]);
-        flash_rig_pass(&r, FLASH_WRITER_WAIT);
+        if (flash_admit_due(n.worker) < n.now + FLASH_WRITER_GRACE) {
+            break;
+        }
+        flash_rig_pass(&r, pause);
         r.holds_writer = false;
         cr_expect_str_eq(say(""), "STORED\r\n");
-        flash_rig_pass(&r, 6 * USEC_PER_SEC);
     }
+    cr_expect_geq(spent, FLASH_WRITER_BUDGET);
+    r.holds_writer = false;
+    cr_expect_str_eq(say(""), "STORED\r\n");
+    flash_rig_pass(&r, FLASH_BUDGET_PERIOD / 10);
+    (void)set_until_blocked();
+    cr_expect_eq(flash_admit_due(n.worker), n.now + FLASH_WRITER_GRACE, "it refills");
 }
 
 Test(flash_reply, writers_evict_after_one_timeout_until_the_thread_is_back)
