@@ -5,13 +5,13 @@
 
 #include <sys/stat.h>
 
-#define MIB            (UINT64_C(1) << 20)
-#define TRAILER_BYTES  (4 * MIB) /* the dictionaries of compression */
-#define NOTES_MIN      (4 * MIB) /* a cluster node's notes on removed keys, */
-#define NOTES_PERCENT  13        /* or that part of the memory limit if it is more */
-#define SYSTEM_FOLDER  "/run"
-#define SYSTEM_MAX     (48 * MIB)
-#define SYSTEM_MIN     (18 * MIB) /* systemd refuses a reload with less than 16 MiB */
+#define MIB           (UINT64_C(1) << 20)
+#define TRAILER_BYTES (4 * MIB) /* the dictionaries of compression */
+#define NOTES_MIN     (4 * MIB) /* a cluster node's notes on removed keys, */
+#define NOTES_PERCENT 13        /* or that part of the memory limit if it is more */
+#define SYSTEM_FOLDER "/run"
+#define SYSTEM_MAX    (48 * MIB)
+#define SYSTEM_MIN    (18 * MIB) /* systemd refuses a reload with less than 16 MiB */
 
 /* Returns how large the file can become. */
 static uint64_t

@@ -19,7 +19,7 @@ struct read_pool;
 struct flash_thread_config {
     struct node *node;
     struct file_watch *files; /* file_watch_finish() must precede flash_thread_free() */
-    node_id id; /* of a cluster's node, else 0 */
+    node_id id;               /* of a cluster's node, else 0 */
     bool has_data_dir;
     bool has_last_ring; /* in that directory */
     bool is_outdated;   /* the node has run without the file */

@@ -5,7 +5,7 @@
  * mp-files, so a file system that hangs holds up no other.  A check leaves to the owner's thread
  * whatever must be done there.
  *
- * Main thread, unless noted.  Tested in t/system/watched_files.py and t/scenarios/hung_disk.py.
+ * Main thread, unless noted.  Tested in t/cluster/watched_files.py and t/scenarios/hung_disk.py.
  */
 #pragma once
 #include "daemon/os/file_place.h"

@@ -129,6 +129,7 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
         p->ring = ring_file_new(&p->dir);
         p->repair = (struct dir_repair){ .dir = &p->dir, .name = config->name };
         file_place_init(&p->repair.place, path);
+        dir_repair_begin(&p->repair);
     }
     if (!e && p->ring == NULL) {
         e = err_set(d, ERR_NOMEM, "out of memory for the data directory");

@@ -14,7 +14,7 @@
 
 /* Of one call. The links from other nodes wait for the disk too, and must answer again before those
  * nodes report this one as unreachable, which takes 4 s (node/peer/link_route.h). */
-#define WAL_HANG_AFTER (3 * USEC_PER_SEC)
+#define WAL_HANG_AFTER      (3 * USEC_PER_SEC)
 /* The hang ends after so long without a call of half that duration. Otherwise a disk that answers
  * now and then would make clients wait nearly all the time. */
 #define WAL_HANG_CALM       (2 * USEC_PER_SEC)

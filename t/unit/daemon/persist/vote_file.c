@@ -114,3 +114,17 @@ Test(vote_file, damaged_file_has_no_votes)
     }
     buf_free(&whole);
 }
+
+Test(vote_file, votes_that_another_program_has_replaced_are_written_again)
+{
+    struct buf older = { 0 };
+
+    save(SLICE("first"), 1);
+    cr_assert(zero(int, datadir_read_state(&dir, DATADIR_VOTES, &older, NULL)));
+    save(SLICE("second"), 2);
+    cr_assert(power_loss_leaves(SLICE("second")));
+    cr_assert(not(datadir_write_state(&dir, DATADIR_VOTES, slice_of(older.ptr, older.len), NULL)));
+    vote_file_check(file);
+    cr_expect(power_loss_leaves(SLICE("second")));
+    buf_free(&older);
+}

@@ -104,6 +104,34 @@ Test(wal_writer, blocked_worker_wakes_when_buffer_space_is_freed)
     world_fini(&w);
 }
 
+static void
+expect_mark_at_write(void *arg, enum disk_call call, const char *name, size_t bytes)
+{
+    struct world *w = arg;
+
+    (void)name;
+    (void)bytes;
+    cr_expect(call != DISK_WRITE || wal_writer_gaps(w->wal_writer) > 0);
+}
+
+/* A crash in between would leave a log with a gap that nothing shows. */
+Test(wal_writer, gap_of_a_hang_is_marked_before_the_log_goes_on)
+{
+    struct world w;
+
+    world_init(&w, "always");
+    cr_assert(wal_writer_set_hanging(w.wal_writer, true));
+    for (unsigned i = 0; i < LANE_BYTES / 8; i++) {
+        wal_buffer_put_note(w.wal, 0, 1, 1);
+    }
+    w.disk.hook = expect_mark_at_write;
+    w.disk.hook_arg = &w;
+    cr_assert(wal_writer_run(w.wal_writer, w.engine.now, false, false));
+    w.disk.hook = NULL;
+    cr_expect_geq(disk_size(&w.disk, "behind"), 0);
+    world_fini(&w);
+}
+
 /* A change just after the buffers were checked must also reach the disk within the interval. */
 Test(wal_writer, idle_writer_honors_a_short_interval)
 {

@@ -299,6 +299,21 @@ Test(wal_buffer, hanging_disk_evicts_no_key_of_a_half_full_store, .init = begin,
     cr_expect(eq(u32, kept, KEYS));
 }
 
+Test(wal_buffer, producers_that_go_on_beside_a_hanging_disk_pin_no_more, .init = begin, .fini = end)
+{
+    cr_assert(store_set_limit(e.store, 8 << 20));
+    fill_with_replaced_values(20000);
+    uint64_t full = wal_buffer_position(j, 0);
+
+    wal_buffer_set_hang(j, WAL_BUFFER_GOES_ON);
+    cr_expect(wal_buffer_has_room(j, 0) && wal_buffer_is_synced(j, 0, full));
+    put(0, 0, 20000);
+    cr_expect(eq(u64, wal_buffer_position(j, 0), full));
+    cr_expect(eq(u64, wal_buffer_take_missed(j), 1));
+    wal_buffer_set_hang(j, WAL_BUFFER_WAITS);
+    cr_expect(not(wal_buffer_has_room(j, 0) || wal_buffer_is_synced(j, 0, full)));
+}
+
 Test(wal_buffer, value_above_the_share_is_logged_alone, .init = begin, .fini = end)
 {
     cr_assert(store_set_limit(e.store, 8 << 20));

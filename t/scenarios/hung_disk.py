@@ -1,0 +1,166 @@
+#!/usr/bin/python3
+"""A node keeps answering while its data directory hangs, and recovers when the directory does.
+
+The directory is a FUSE mount whose server is suspended, so every call waits, as with NFS.
+"""
+
+import contextlib
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import keyrings  # noqa: E402
+import sealed  # noqa: E402
+import tap  # noqa: E402
+import tenants  # noqa: E402
+from cluster import Cluster, Node, poll, states  # noqa: E402
+from logins import login  # noqa: E402
+from machines import read, records, store  # noqa: E402
+from server import program_exists, wait_until  # noqa: E402
+
+LARGE = b"v" * 50000
+
+
+class FileServer:
+    """Serves the folder self.path, whose files are in self.export."""
+
+    def __init__(self) -> None:
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="magpie-t-"))
+        self.export, self.path = self.folder / "export", self.folder / "data-0"
+        self.export.mkdir()
+        self.path.mkdir()
+        self.proc = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "bindfs", "-f", "-o",
+                                      "attr_timeout=0,entry_timeout=0", self.export, self.path])
+        wait_until(self.path.is_mount)
+
+    def __enter__(self) -> "FileServer":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.proc.kill()
+        self.proc.wait()
+        subprocess.run(["umount", "--lazy", self.path], check=True)
+        shutil.rmtree(self.folder)
+
+    @contextlib.contextmanager
+    def hangs(self) -> Iterator[None]:
+        self.proc.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.proc.pid, os.WSTOPPED)
+        try:
+            yield
+        finally:
+            self.proc.send_signal(signal.SIGCONT)
+
+
+def state(node: Node) -> str:
+    """Uses a new connection, which the main thread has to accept."""
+    with node.conn() as conn:
+        return conn.stats(b"persist")["state"]
+
+
+def reaches(node: Node, wanted: str) -> None:
+    tap.ok(poll(lambda: state(node) == wanted), "the state is " + wanted, node.stderr())
+
+
+def node_serves_from_memory_and_recovers() -> None:
+    """The writes fill the buffers of the log many times."""
+    for fsync in "interval=1000", "always":
+        with FileServer() as disk:
+            options = f"--data-dir={disk.path}", "--fsync=" + fsync, "-m", 64
+            node = Node(0, *options)
+            values = store(node, records(b"key", 10))
+            with disk.hangs():
+                values.update(store(node, records(b"large", 600, LARGE)))
+                values.update(store(node, {b"key-1": b"second", b"key-2": None}))
+                tap.is_(state(node), "failed", "the disk counts as failed")
+                tap.ok(read(node, values) == values, "all values are served")
+            tap.ok(node.logs("snapshot complete"), "a snapshot closes the gap of the log")
+            reaches(node, "ok")
+            node.kill()
+            with Node(0, *options) as node:
+                reaches(node, "ok")
+                tap.ok(read(node, values) == values, "a crash afterwards loses nothing")
+
+
+def hang_under_light_load_is_a_finding_and_leaves_no_gap() -> None:
+    with FileServer() as disk, Node(0, f"--data-dir={disk.path}") as node:
+        with disk.hangs():
+            store(node, records(b"key", 1))
+            reaches(node, "failed")
+            text = node.ctl("status")[1]
+            tap.ok(str(disk.path) in text, "status names the directory", text)
+        reaches(node, "ok")
+        tap.ok("incomplete" not in node.stderr(), "the log is whole", node.stderr())
+
+
+def readonly_refuses_writes_until_the_disk_answers() -> None:
+    with FileServer() as disk, \
+            Node(0, f"--data-dir={disk.path}", "--on-disk-error=readonly") as node:
+        values = store(node, records(b"key", 1))
+        with disk.hangs():
+            reaches(node, "readonly")
+            tap.ok(node.once(b"set a 0 0 1\r\nx\r\n").startswith(b"SERVER_ERROR"), "a write fails")
+            tap.is_(read(node, values), values, "a read works")
+        reaches(node, "ok")
+        store(node, values)
+
+
+def stop_ends_the_node() -> None:
+    with FileServer() as disk:
+        node = Node(0, f"--data-dir={disk.path}", "--on-disk-error=stop")
+        store(node, records(b"key", 1))
+        with disk.hangs():
+            tap.ok(node.logs("s; stopping (on_disk_error)"), "the node stops", node.stderr())
+        tap.is_(node.wait(), os.EX_IOERR, "with the status of a failed disk")
+
+
+def has_login(node: Node, name: bytes) -> bool:
+    return node.once(login(b"pw", name)) == b"STORED\r\n"
+
+
+def cluster_node_answers_beside_its_files_of_keys_and_logins() -> None:
+    """As with "magpiectl init", the key file is in the data directory."""
+    with FileServer() as disk, tenants.files() as files:
+        (disk.folder / "data-1").mkdir()
+        keyrings.new_key("first")
+        for index in range(2):
+            shutil.copy(keyrings.path("first"), disk.folder / f"data-{index}" / ".keys")
+        with Cluster(2, "-v", login=login(b"pw", b"admin"), **files.settings,
+                     data_dir=f"{disk.folder}/data-%d",
+                     cluster_keys=f"{disk.folder}/data-%d/.keys") as c:
+            node = c.node(0)
+            with disk.hangs():
+                reaches(node, "failed")
+                with files.users.open("a") as users:
+                    users.write("late:pw\n")
+                node.proc.send_signal(signal.SIGHUP)
+                tap.ok(poll(lambda: has_login(node, b"late")), "SIGHUP loads other files")
+                with c.conn(1) as conn:
+                    conn.ask(b"cluster keys install\r\n")
+                tap.ok(poll(lambda: len(keyrings.ring(node)) == 2), "the node takes a new key")
+                values = store(c.node(1), records(b"key"))
+                tap.is_(read(node, values), values, "it serves")
+                tap.is_(set(states(c.node(1)).values()), {"alive"}, "and answers pings")
+            reaches(node, "ok")
+            tap.ok(poll(lambda: len(sealed.keys_in(disk.export / ".keys")) == 2),
+                   "the new key is saved")
+
+
+if __name__ == "__main__":
+    program_exists()
+    if os.geteuid() != 0 or not shutil.which("bindfs") or not os.path.exists("/dev/fuse"):
+        tap.skip_all("a FUSE mount needs root and bindfs")
+    if not os.environ.get("HAS_OWN_MOUNTS"):
+        os.environ["HAS_OWN_MOUNTS"] = "yes"
+        os.execvp("unshare", ["unshare", "--mount", sys.executable, *sys.argv])
+    tap.run([node_serves_from_memory_and_recovers, readonly_refuses_writes_until_the_disk_answers,
+             hang_under_light_load_is_a_finding_and_leaves_no_gap, stop_ends_the_node,
+             cluster_node_answers_beside_its_files_of_keys_and_logins])
