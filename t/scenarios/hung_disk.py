@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """A node keeps answering while its data directory hangs, and recovers when the directory does.
 
-The directory is a FUSE mount whose server is suspended, so every call waits, as with NFS.
+The directory is a FUSE mount. Its server is suspended, so every call waits, as with NFS.
 """
 
 import contextlib
@@ -30,7 +30,7 @@ LARGE = b"v" * 50000
 
 
 class FileServer:
-    """Serves the folder self.path, whose files are in self.export."""
+    """Serves the files of self.export at self.path."""
 
     def __init__(self) -> None:
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="magpie-t-"))
