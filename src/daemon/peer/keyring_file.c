@@ -2,11 +2,11 @@
 #include "base/buf.h"
 #include "base/lines.h"
 #include "base/log.h"
-#include "base/panic.h"
 #include "crypto/hmac.h"
 #include "crypto/secret.h"
 #include "daemon/os/small_file.h"
 #include "daemon/os/thread.h"
+#include "daemon/peer/keyring_file_impl.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -20,49 +20,11 @@
 #define FILE_MAX   8192            /* bytes: eight keys and comments */
 #define PEERS_TEXT "magpie peers " /* key derivation label; the cluster name follows */
 
-#define RETIRED_MAX   256 /* ids of removed keys; the oldest is forgotten */
 #define REFUSAL_LASTS (5 * USEC_PER_SEC) /* a gateway retries every second */
 
 /* Starts each line of the goal of a rotation: a comment, so that releases up to 0.3.0 skip it.
  * The number is the digest of the file's keys, so that editing them cancels the goal. */
 #define GOAL_FORMAT "# secret: rotating from %08x to "
-
-/* For a write.  A rotation relies on its result, and a working disk has it sooner. */
-#define WRITE_WAIT (250 * USEC_PER_MSEC)
-
-/* A write for the thread mp-keys.  Without keys it only tries whether the folder is writable. */
-struct write_job {
-    struct keyring ring, wanted;
-    bool           has_worked;
-};
-
-enum write_state {
-    WRITE_NONE,
-    WRITE_RUNS,     /* the thread has the job */
-    WRITE_OUTDATED, /* ... and the keys have changed since, so another has to follow */
-};
-
-struct keyring_file {
-    const char     *path;
-    const char     *cluster;
-    char            tenant[KEYRING_TENANT_MAX + 1];
-    pthread_mutex_t lock; /* protects ring and retired, which only the owner thread changes */
-    struct keyring  ring;
-    struct keyring  wanted; /* the goal of a rotation; empty: none */
-    uint32_t        file; /* keyring_digest() of what the file holds */
-    bool            saved; /* the last write attempt succeeded */
-    bool            is_resumed; /* wanted is from before the start */
-    uint64_t        retired[RETIRED_MAX];
-    size_t          retired_count; /* including the forgotten ones */
-    _Atomic(usec_t) refused_until; /* a peer has presented a retired key */
-    struct timespec first_mtime;   /* of the file at the start */
-    bool            limits_waits;
-    enum write_state write;
-    struct write_job job;
-    pthread_t       writer;
-    bool            has_written; /* the thread has ended the job; protected by lock */
-    pthread_cond_t  written;
-};
 
 /* -- the file ---------------------------------------------------------------------------------- */
 
@@ -261,114 +223,10 @@ file_save(const struct keyring_file *k, const struct write_job *job)
     return false;
 }
 
-/* -- the thread that writes -------------------------------------------------------------------- */
-
-static void *
-writer_main(void *arg)
-{
-    struct keyring_file *k = arg;
-
-    thread_begin("mp-keys");
-    k->job.has_worked = k->job.ring.count > 0 ? file_save(k, &k->job) : file_try(k);
-    secret_wipe_stack();
-    (void)pthread_mutex_lock(&k->lock);
-    k->has_written = true;
-    (void)pthread_cond_signal(&k->written);
-    (void)pthread_mutex_unlock(&k->lock);
-    panic_thread_stop();
-    return NULL;
-}
-
-static void
-write_begin(struct keyring_file *k, bool has_keys)
-{
-    if (has_keys) {
-        k->job.ring = k->ring;
-        k->job.wanted = k->wanted;
-    }
-    k->saved = k->has_written = false;
-    k->write = thread_start(&k->writer, writer_main, k) ? WRITE_RUNS : WRITE_NONE;
-    if (k->write == WRITE_NONE) {
-        log_line(LOG_LEVEL_WARNING,
-                 "cluster_keys: %.150s is not writable: %s; after a key rotation and a restart "
-                 "this node cannot rejoin", k->path, "no thread can be started");
-        secret_wipe(&k->job, sizeof k->job);
-    }
-}
-
-static void
-write_end(struct keyring_file *k)
-{
-    bool is_outdated = k->write == WRITE_OUTDATED;
-
-    (void)pthread_join(k->writer, NULL);
-    k->write = WRITE_NONE;
-    k->saved = k->job.has_worked;
-    if (k->saved && k->job.ring.count > 0) {
-        k->file = keyring_digest(&k->job.ring);
-    }
-    secret_wipe(&k->job, sizeof k->job);
-    if (is_outdated) {
-        write_begin(k, true);
-    }
-}
-
-/* Waits for the pending writes; with limits_waits, for that time at most. */
-static void
-write_await(struct keyring_file *k, usec_t time)
-{
-    usec_t end = clock_now() + time;
-
-    for (bool has_ended = true; has_ended && k->write != WRITE_NONE;) {
-        (void)pthread_mutex_lock(&k->lock);
-        while (!k->has_written && (!k->limits_waits || clock_now() < end)) {
-            thread_cond_wait(&k->written, &k->lock,
-                             k->limits_waits ? end - clock_now() : USEC_PER_SEC);
-        }
-        has_ended = k->has_written;
-        (void)pthread_mutex_unlock(&k->lock);
-        if (has_ended) {
-            write_end(k);
-        }
-    }
-}
-
-static void
-ring_save(struct keyring_file *k)
-{
-    if (k->write != WRITE_NONE) {
-        k->write = WRITE_OUTDATED;
-        return;
-    }
-    write_begin(k, true);
-    write_await(k, WRITE_WAIT);
-}
-
-void
-keyring_file_try(struct keyring_file *k)
-{
-    if (k != NULL && k->write == WRITE_NONE) {
-        write_begin(k, false);
-        write_await(k, WRITE_WAIT);
-    }
-}
-
-void
-keyring_file_limit_waits(struct keyring_file *k)
-{
-    if (k != NULL) {
-        k->limits_waits = true;
-    }
-}
-
 bool
-keyring_file_poll(struct keyring_file *k)
+keyring_file_run_job(const struct keyring_file *k)
 {
-    if (k == NULL || k->write == WRITE_NONE) {
-        return false;
-    }
-    write_await(k, 0);
-    return k->write == WRITE_NONE;
+    return k->job.ring.count > 0 ? file_save(k, &k->job) : file_try(k);
 }
 
 /* -- the ring ---------------------------------------------------------------------------------- */
@@ -403,8 +261,7 @@ void
 keyring_file_close(struct keyring_file *k)
 {
     if (k != NULL) {
-        k->limits_waits = false;
-        write_await(k, 0);
+        keyring_file_finish_writes(k);
         (void)pthread_cond_destroy(&k->written);
         (void)pthread_mutex_destroy(&k->lock);
         secret_free(k, sizeof *k);
@@ -445,7 +302,7 @@ keyring_file_reload(struct keyring_file *k, struct keyring *ret)
     }
     /* Outdated after a failed save, not edited by an operator. */
     if (found == k->file && found != keyring_digest(&k->wanted)) {
-        ring_save(k);
+        keyring_file_save(k);
         return false;
     }
     k->file = found;
@@ -537,7 +394,7 @@ keyring_file_take(struct keyring_file *k, const struct keyring *ring)
     }
     k->ring = *ring;
     (void)pthread_mutex_unlock(&k->lock);
-    ring_save(k);
+    keyring_file_save(k);
 }
 
 bool
