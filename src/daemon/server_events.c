@@ -20,6 +20,7 @@
 #include "node/core/node.h"
 #include "node/stats/own_findings.h"
 #include "node/stats/watch.h"
+#include "node/wal/wal_hang.h"
 #include "store/store.h"
 #include "store/store_admin.h"
 #include "store/store_replication.h"
@@ -30,6 +31,7 @@
 
 /* Clients wait this long for a recovery: a short one then costs no miss and no write. */
 #define BACKLOG_SECONDS 0.25
+#define DISK_SECONDS    ((double)WAL_HANG_LOOK_EVERY / USEC_PER_SEC)
 
 /*
  * Stops after other nodes have taken over this node's keys; a second call stops at once.  A cluster
@@ -89,9 +91,6 @@ server_on_signal(struct ev_loop *ev, struct ev_signal *w, int events)
         }
         logger_reopen();
         renewal_force(srv->renewal);
-        if (srv->state == SERVER_SERVING) {
-            systemd_notify("READY=1");
-        }
         return;
     }
     server_obey(srv); /* a client's request may have come first */
@@ -192,7 +191,7 @@ server_follow_logins(struct server *srv)
 {
     const char *users = auth_users(srv->node->auth);
 
-    known_names_save(&srv->names, srv->node, &srv->loop);
+    known_names_save(&srv->names, srv->node, srv->files);
     if (users != srv->users) {
         srv->users = users;
         worker_threads_follow_settings(srv->workers);
@@ -205,6 +204,9 @@ server_follow_settings(struct server *srv)
 {
     struct node *n = srv->node;
 
+    if (keyring_file_poll(peer_auth_keys(srv->peer_auth))) {
+        cluster_io_keys_tell_saved(srv->gossip);
+    }
     n->config.unsaved[SETTING_cluster_keys] =
         keyring_file_is_outdated(peer_auth_keys(srv->peer_auth));
     own_findings_set(n, FINDING_key_retired,
@@ -273,7 +275,9 @@ server_events_poll(void *arg)
     cluster_io_poll(srv->gossip);
     gateway_io_poll(srv->gateway);
     if (srv->workers != NULL) {
-        renewal_poll(srv->renewal);
+        if (renewal_poll(srv->renewal) && srv->state == SERVER_SERVING) {
+            systemd_notify("READY=1"); /* the reload has ended */
+        }
         server_follow_logins(srv);
         server_follow_settings(srv);
         server_follow_regions(srv);
@@ -449,6 +453,14 @@ server_look_at_flash(struct server *srv)
     }
 }
 
+static void
+server_on_disk_timer(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    (void)ev;
+    (void)events;
+    persist_watch(((struct server *)w->data)->persist, clock_now());
+}
+
 /* Handles the end of recovery and fatal disk errors. */
 static void
 server_look_at_disk(struct server *srv)
@@ -464,6 +476,9 @@ server_look_at_disk(struct server *srv)
             loop_stop(&srv->loop);
             return;
         }
+        ev_timer_init(&srv->disk, server_on_disk_timer, DISK_SECONDS, DISK_SECONDS);
+        srv->disk.data = srv;
+        ev_timer_start(srv->loop.ev, &srv->disk);
         startup_detach(&srv->startup);
         server_loaded(srv);
     }

@@ -35,6 +35,7 @@ enum server_state {
 struct server {
     struct settings       *settings;
     struct config_reload  *reload;
+    struct file_watch     *files;
     struct renewal        *renewal;
     struct known_names     names;
     const char            *users; /* auth_users() when the connections were last checked */
@@ -64,6 +65,7 @@ struct server {
     struct ev_signal       signal[SERVER_SIGNALS];
     struct ev_timer        backlog;   /* ends the wait of clients during a cluster node's start */
     struct ev_timer        missed;    /* wakes the loop for config_reload_has_missed() */
+    struct ev_timer        disk;      /* for persist_watch() */
     enum server_state      state;
     bool                   graceful;  /* pending replies are sent before it stops */
     bool                   signalled; /* a signal has requested the stop */

@@ -4,12 +4,12 @@
  * Unlike nodes.c it has no probe in the nodes: judged/judge.h sees only the replies that clients
  * get, and the failures of the scenario.
  *
- * usage: promises [--seed N] [--seeds N] [--only EPISODE] [--changes] [--copies] [--strict]
+ * usage: promises [--seed N] [--seeds N] [--only EPISODE] [--changes] [--copies]
  *                 [--mutant NAME] [--trace] [--watch KEY]
  *
- * Without arguments it runs each kind of episode once, and with LONG_RUN (effort.h) 77 more seeds,
- * the rows of broken_promises.def and the mutants. Each of several seeds runs in a process of its
- * own, so that all failing ones are listed.
+ * Without arguments it runs each kind of episode once, and with LONG_RUN (effort.h) 77 more seeds
+ * and the mutants. Each of several seeds runs in a process of its own, so that all failing ones are
+ * listed.
  */
 #include "effort.h"
 #include "judged/copies.h"
@@ -37,7 +37,6 @@ struct options {
 
 struct totals {
     uint64_t seeds, passed, reads, exact;
-    uint64_t broken[BREACH_ROWS_MAX]; /* seeds that have shown that row */
 };
 
 /* The cluster that the seeds of a family start from. */
@@ -50,11 +49,11 @@ seed_choose(const struct options *o, uint64_t seed)
 {
     static char repeat[128];
 
-    snprintf(repeat, sizeof repeat, "t/sim/promises --seed %" PRIu64 "%s%s%s%s%s%s%s", seed,
+    snprintf(repeat, sizeof repeat, "t/sim/promises --seed %" PRIu64 "%s%s%s%s%s%s", seed,
              o->only != FAILURES ? " --only " : "",
              o->only != FAILURES ? scenario_word(o->only) : "",
              o->asserts_copies ? " --copies" : "", o->changes ? " --changes" : "",
-             breach_is_strict ? " --strict" : "", mutant_current != MUTANT_NONE ? " --mutant " : "",
+             mutant_current != MUTANT_NONE ? " --mutant " : "",
              mutant_current != MUTANT_NONE ? mutant_rows[mutant_current].word : "");
     scenario_draw(&scenario, seed, o->only, o->changes);
     testbed.world.repeat = repeat;
@@ -105,9 +104,6 @@ seed_run(const struct options *o, uint64_t seed, struct totals *sum)
     sum->reads += w->judge.reads;
     sum->exact += w->judge.exact;
     sum->passed++;
-    for (unsigned i = 0; i < breach_row_count; i++) {
-        sum->broken[i] += breach_rows_shown >> i & 1;
-    }
 }
 
 /* Returns true in a new process, and false in this one when that has ended. */
@@ -207,31 +203,6 @@ mutant_is_found(enum mutant m, struct totals *sum)
     return sum->passed < sum->seeds;
 }
 
-/* Returns false if a row of the list no longer shows, or its seed fails. */
-static bool
-broken_rows_run(struct totals *sum)
-{
-    bool is_right = true;
-
-    for (unsigned i = 0; i < breach_row_count; i++) {
-        struct options o = { .seed = breach_rows[i].seed, .seeds = 1, .only = breach_rows[i].kind };
-
-        if (sum->broken[i] == 0) {
-            seeds_run(o, sum);
-        }
-        if (sum->broken[i] == 0) {
-            o.only = FAILURES;
-            seeds_run(o, sum);
-        }
-        if (sum->broken[i] == 0) {
-            breach_row_print(&breach_rows[i], 0);
-            printf("promises: remove that row of broken_promises.def, or give it another seed\n");
-            is_right = false;
-        }
-    }
-    return is_right;
-}
-
 /* Returns false if the option is unknown, or its value. */
 static bool
 option_take(struct options *o, const char *name, const char *value)
@@ -269,7 +240,6 @@ options_parse(int argc, char **argv)
         bool *flag = strcmp(name, "--trace") == 0     ? &o.traces
                      : strcmp(name, "--copies") == 0  ? &o.asserts_copies
                      : strcmp(name, "--changes") == 0 ? &o.changes
-                     : strcmp(name, "--strict") == 0  ? &breach_is_strict
                                                       : NULL;
 
         if (flag != NULL) {
@@ -287,29 +257,17 @@ options_parse(int argc, char **argv)
     return o;
 }
 
-static void
-broken_print(const struct totals *sum)
-{
-    for (unsigned i = 0; i < breach_row_count; i++) {
-        if (sum->broken[i] > 0) {
-            breach_row_print(&breach_rows[i], sum->broken[i]);
-        }
-    }
-}
-
 int
 main(int argc, char **argv)
 {
     struct options o = options_parse(argc, argv);
     struct totals *sum =
         mmap(NULL, sizeof *sum, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    bool is_right = true;
 
     sim_need(sum != MAP_FAILED);
     if (argc > 1 && o.seeds == 1) { /* in this process, for a debugger */
         family_begin(&o, o.seed);
         seed_run(&o, o.seed, sum);
-        broken_print(sum);
         printf("promises: the seed passes\n");
         return 0;
     }
@@ -324,11 +282,9 @@ main(int argc, char **argv)
                                         .asserts_copies = true },
                       sum);
         }
-        is_right = !effort_is_long() || broken_rows_run(sum);
     } else {
         seeds_run(o, sum);
     }
-    broken_print(sum);
     printf("promises: %" PRIu64 " seeds, %" PRIu64 " failed; %" PRIu64 " reads, of which %" PRIu64
            " had to find their key\n",
            sum->seeds, sum->seeds - sum->passed, sum->reads, sum->exact);
@@ -336,7 +292,7 @@ main(int argc, char **argv)
         printf("promises: that is less than %u %%, so the checks say too little\n", EXACT_PERCENT);
         return 1;
     }
-    is_right &= sum->passed == sum->seeds;
+    bool is_right = sum->passed == sum->seeds;
 
     for (unsigned m = MUTANT_UNKEPT; argc == 1 && is_right && m < effort(0, MUTANTS); m++) {
         is_right = mutant_is_found((enum mutant)m, sum);

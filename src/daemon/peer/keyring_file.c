@@ -5,6 +5,8 @@
 #include "crypto/hmac.h"
 #include "crypto/secret.h"
 #include "daemon/os/small_file.h"
+#include "daemon/os/thread.h"
+#include "daemon/peer/keyring_file_impl.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -18,28 +20,11 @@
 #define FILE_MAX   8192            /* bytes: eight keys and comments */
 #define PEERS_TEXT "magpie peers " /* key derivation label; the cluster name follows */
 
-#define RETIRED_MAX   256 /* ids of removed keys; the oldest is forgotten */
 #define REFUSAL_LASTS (5 * USEC_PER_SEC) /* a gateway retries every second */
 
 /* Starts each line of the goal of a rotation: a comment, so that releases up to 0.3.0 skip it.
  * The number is the digest of the file's keys, so that editing them cancels the goal. */
 #define GOAL_FORMAT "# secret: rotating from %08x to "
-
-struct keyring_file {
-    const char     *path;
-    const char     *cluster;
-    char            tenant[KEYRING_TENANT_MAX + 1];
-    pthread_mutex_t lock; /* protects ring and retired, which only the owner thread changes */
-    struct keyring  ring;
-    struct keyring  wanted; /* the goal of a rotation; empty: none */
-    uint32_t        file; /* keyring_digest() of what the file holds */
-    bool            saved; /* the last write attempt succeeded */
-    bool            is_resumed; /* wanted is from before the start */
-    uint64_t        retired[RETIRED_MAX];
-    size_t          retired_count; /* including the forgotten ones */
-    _Atomic(usec_t) refused_until; /* a peer has presented a retired key */
-    struct timespec first_mtime;   /* of the file at the start */
-};
 
 /* -- the file ---------------------------------------------------------------------------------- */
 
@@ -140,6 +125,9 @@ ring_read(const char *path, struct keyring *ret, struct keyring *ret_goal, struc
 static err_t
 ring_reread(const struct keyring_file *k, struct keyring *ret, struct err_detail *d)
 {
+    if (k->write != WRITE_NONE) {
+        return err_set(d, ERR_IO, "cluster_keys: %.150s: %s", k->path, "a write has not ended");
+    }
     err_t e = ring_read(k->path, ret, NULL, d);
 
     if (!e && strcmp(ret->tenant, k->tenant) != 0) {
@@ -149,15 +137,12 @@ ring_reread(const struct keyring_file *k, struct keyring *ret, struct err_detail
     return e;
 }
 
-void
-keyring_file_try(struct keyring_file *k)
+static bool
+file_try(const struct keyring_file *k)
 {
     struct buf name = { 0 };
     int error = ENOMEM;
 
-    if (k == NULL) {
-        return;
-    }
     if (buf_printf(&name, "%s.new", k->path) && buf_add(&name, "", 1)) {
         error = small_file_replace(name.ptr, SLICE(""));
         (void)unlink(name.ptr);
@@ -168,7 +153,7 @@ keyring_file_try(struct keyring_file *k)
                  "this node cannot rejoin", k->path, strerror(error));
     }
     buf_free(&name);
-    k->saved = error == 0;
+    return error == 0;
 }
 
 /* Replaces the file atomically.  Returns false on failure. */
@@ -194,6 +179,56 @@ ring_write(const char *path, const struct keyring *ring, const struct keyring *g
     return error == 0;
 }
 
+/* Finds the tenant that the file names now; a missing or invalid file counts as k's.  Returns false
+ * if the file has been replaced by one that this process may not read. */
+static bool
+file_tenant(const struct keyring_file *k, char ret[KEYRING_TENANT_MAX + 1])
+{
+    char text[FILE_MAX];
+    struct err_detail unused;
+    struct keyring ring;
+    struct stat st;
+    size_t len = 0;
+    err_t e = file_read(k->path, text, &len, &st);
+    bool is_hidden = e == ERR_IO && errno == EACCES && stat(k->path, &st) == 0 &&
+                     memcmp(&st.st_mtim, &k->first_mtime, sizeof st.st_mtim) != 0;
+
+    e = e ? e : keyring_parse(slice_of(text, len), &ring, &unused);
+    memcpy(ret, e ? k->tenant : ring.tenant, sizeof k->tenant);
+    secret_wipe(text, sizeof text);
+    secret_wipe(&ring, sizeof ring);
+    return !is_hidden;
+}
+
+/* A file that awaits a restart keeps its tenant, and never gets the cluster's keys. */
+static bool
+file_save(const struct keyring_file *k, const struct write_job *job)
+{
+    char tenant[sizeof k->tenant];
+    struct keyring derived;
+    bool is_known = file_tenant(k, tenant);
+
+    if (is_known && strcmp(tenant, k->tenant) == 0) {
+        return ring_write(k->path, &job->ring, &job->wanted);
+    }
+    if (is_known && keyring_derive(&job->ring, tenant, &derived)) {
+        bool ret = ring_write(k->path, &derived, &(struct keyring){ 0 });
+
+        secret_wipe(&derived, sizeof derived);
+        return ret;
+    }
+    log_line(LOG_LEVEL_WARNING,
+             "cluster_keys: %.150s is unreadable or for another tenant, so it does not get the "
+             "changed keys; replace it before a restart", k->path);
+    return false;
+}
+
+bool
+keyring_file_run_job(const struct keyring_file *k)
+{
+    return k->job.ring.count > 0 ? file_save(k, &k->job) : file_try(k);
+}
+
 /* -- the ring ---------------------------------------------------------------------------------- */
 
 err_t
@@ -217,6 +252,7 @@ keyring_file_open(const char *path, const char *cluster, struct keyring_file **r
     k->is_resumed = k->wanted.count > 0;
     k->first_mtime = stat(path, &st) == 0 ? st.st_mtim : k->first_mtime;
     (void)pthread_mutex_init(&k->lock, NULL);
+    thread_cond_init(&k->written);
     *ret = k;
     return ERR_OK;
 }
@@ -225,6 +261,8 @@ void
 keyring_file_close(struct keyring_file *k)
 {
     if (k != NULL) {
+        keyring_file_finish_writes(k);
+        (void)pthread_cond_destroy(&k->written);
         (void)pthread_mutex_destroy(&k->lock);
         secret_free(k, sizeof *k);
     }
@@ -240,51 +278,6 @@ const char *
 keyring_file_tenant(const struct keyring_file *k)
 {
     return k != NULL ? k->tenant : "";
-}
-
-/* Finds the tenant that the file names now; a missing or invalid file counts as k's.  Returns false
- * if the file has been replaced by one that this process may not read. */
-static bool
-file_tenant(const struct keyring_file *k, char ret[KEYRING_TENANT_MAX + 1])
-{
-    char text[FILE_MAX];
-    struct err_detail unused;
-    struct keyring ring;
-    struct stat st;
-    size_t len = 0;
-    err_t e = file_read(k->path, text, &len, &st);
-    bool is_hidden = e == ERR_IO && errno == EACCES && stat(k->path, &st) == 0 &&
-                     memcmp(&st.st_mtim, &k->first_mtime, sizeof st.st_mtim) != 0;
-
-    e = e ? e : keyring_parse(slice_of(text, len), &ring, &unused);
-    memcpy(ret, e ? k->tenant : ring.tenant, sizeof k->tenant);
-    secret_wipe(text, sizeof text);
-    secret_wipe(&ring, sizeof ring);
-    return !is_hidden;
-}
-
-/* A file that awaits a restart keeps its tenant, and never gets the cluster's keys. */
-static void
-ring_save(struct keyring_file *k)
-{
-    char tenant[sizeof k->tenant];
-    struct keyring derived;
-    bool is_known = file_tenant(k, tenant);
-
-    if (is_known && strcmp(tenant, k->tenant) == 0) {
-        k->saved = ring_write(k->path, &k->ring, &k->wanted);
-    } else if (is_known && keyring_derive(&k->ring, tenant, &derived)) {
-        k->saved = ring_write(k->path, &derived, &(struct keyring){ 0 });
-        secret_wipe(&derived, sizeof derived);
-    } else {
-        log_line(LOG_LEVEL_WARNING,
-                 "cluster_keys: %.150s is unreadable or for another tenant, so it does not get the "
-                 "changed keys; replace it before a restart", k->path);
-        k->saved = false;
-    }
-    if (k->saved) {
-        k->file = keyring_digest(&k->ring);
-    }
 }
 
 bool
@@ -309,7 +302,7 @@ keyring_file_reload(struct keyring_file *k, struct keyring *ret)
     }
     /* Outdated after a failed save, not edited by an operator. */
     if (found == k->file && found != keyring_digest(&k->wanted)) {
-        ring_save(k);
+        keyring_file_save(k);
         return false;
     }
     k->file = found;
@@ -401,7 +394,7 @@ keyring_file_take(struct keyring_file *k, const struct keyring *ring)
     }
     k->ring = *ring;
     (void)pthread_mutex_unlock(&k->lock);
-    ring_save(k);
+    keyring_file_save(k);
 }
 
 bool

@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+struct file_watch;
 struct last_run_files;
 struct node;
 struct persist;
@@ -18,6 +19,7 @@ struct worker_threads;
 
 struct persist_config {
     struct node *node;    /* not owned */
+    struct file_watch *files; /* not owned; file_watch_finish() must precede persist_close() */
     node_id      id;      /* of a cluster's node, else 0 */
     const char  *name;    /* node_id, "" if it has none; not owned */
     /* persist_is_ready(), persist_wants_stop() or node->votes_saved may have changed.  Any
@@ -47,6 +49,8 @@ MUST_CHECK err_t persist_serve(struct persist *p, struct worker_threads *workers
 /* Fills in the data directory's part of *files, which is valid until persist_close().  Only for a
  * cluster's node, after persist_serve().  NULL is allowed for p. */
 void persist_last_run(const struct persist *p, struct last_run_files *files);
+/* Applies on_disk_error if the disk hangs.  Call it every WAL_HANG_LOOK_EVERY.  NULL is allowed. */
+void persist_watch(struct persist *p, usec_t now);
 /* True if the node must end because of its disk (on_disk_error=stop). */
 bool persist_wants_stop(const struct persist *p);
 /* Get the ring entries of the last run, and set the current ones (ring_file.h).  The setter

@@ -6,7 +6,6 @@
  * lists them.
  */
 #pragma once
-#include "breach.h"
 #include "ledger.h"
 #include "scenario.h"
 

@@ -140,20 +140,6 @@ answer_judge(const struct judge *j, const struct call *c, bool meets_flush)
                                        : "a command has waited for more than 3 s";
 }
 
-static bool
-failure_is_listed(const struct judge *j, const struct call *c)
-{
-    const struct episode *e = episode_of(j, is_any, c);
-    enum level level = c->verb < VERB_PREFIX ? judge_level(j, c->key) : LEVEL_ONE;
-
-    if (e == NULL) {
-        return false;
-    }
-    bool is_within = c->began - RETURNED < e->ended; /* a hiccup has an end */
-
-    return is_within && breach_is_listed(j->scenario, SYMPTOM_FAILS, level, c->began, c->ended);
-}
-
 const char *
 service_judge(const struct judge *j, const struct call *c, bool meets_flush)
 {
@@ -164,7 +150,7 @@ service_judge(const struct judge *j, const struct call *c, bool meets_flush)
     }
     wrong = answer_judge(j, c, meets_flush);
     if (wrong != NULL) {
-        return failure_is_listed(j, c) ? NULL : wrong;
+        return wrong;
     }
     return c->outcome < OUTCOME_ERROR ? delay_judge(j, c) : NULL;
 }
