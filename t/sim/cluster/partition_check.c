@@ -387,18 +387,22 @@ op_executor(const struct history *h, const struct operation *o)
 }
 
 /* True if the node of o joined nodes that it had never met, and only long after o. They no longer
- * knew which keys they had removed since, and refused the value by their floor. */
+ * knew which keys they had removed since, and refused the value by their floor. Or the node had
+ * restarted by then, and dropped the files of its own former cluster. */
 static bool
 op_is_too_old_to_merge(const struct history *h, const struct operation *o)
 {
     unsigned host = op_executor(h, o);
-    bool is_late = false;
+    bool is_late = false, has_restarted = false;
 
     for (unsigned b = 0; b < h->sides.hosts; b++) {
         is_late |= h->met_at[b][b] <= o->ended && h->met_at[b][host] > o->ended + REMEMBERED;
     }
+    for (const struct gone *g = h->gone; g < h->gone + h->gones; g++) {
+        has_restarted |= g->key == o->key && g->for_now && g->host == host && g->at > o->ended;
+    }
     return is_late && host_has_rejoined(h, host, o) &&
-           key_log_has(&h->key[o->key].log, KEY_TOO_OLD, o->version);
+           (has_restarted || key_log_has(&h->key[o->key].log, KEY_TOO_OLD, o->version));
 }
 
 /* True if a filter refused the value of o, and this very key had been removed or invalidated.
