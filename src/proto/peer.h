@@ -172,6 +172,7 @@ enum {
     PEER_WITH_TOTALS = 8, /* with WITH_HITS; likewise */
     PEER_WITH_EVENTS = 16, /* with GATEWAY: it asks for EVENTS; likewise */
     PEER_UNRESTRICTED = 32, /* with GATEWAY: its clients bypass the tenants' rights; likewise */
+    PEER_UNHEARD = 8, /* of PONG: the sender hears no other node; older nodes ignore it */
     PEER_SKEW = 4,    /* of PONG: the clock of a member differs from the sender's */
     PEER_CUT_OFF = 2, /* of PONG: the sender cannot replicate, so its writes fail; likewise */
     PEER_BUSIER = 1,  /* of PONG: the load of the node that has pinged explains delays */

@@ -42,7 +42,7 @@ peer_control_write_pong(const struct peer_pong *m)
     return (struct peer_frame){
         .type = PEER_PONG,
         .flags = (uint8_t)((m->is_busier ? PEER_BUSIER : 0) | (m->is_cut_off ? PEER_CUT_OFF : 0) |
-                           (m->has_skew ? PEER_SKEW : 0)),
+                           (m->has_skew ? PEER_SKEW : 0) | (m->hears_none ? PEER_UNHEARD : 0)),
         .id = m->id,
         .count = m->fault,
         .word = m->concerns,
@@ -65,6 +65,7 @@ peer_control_read_pong(const struct peer_frame *f)
                                .is_busier = (f->flags & PEER_BUSIER) != 0,
                                .has_skew = (f->flags & PEER_SKEW) != 0,
                                .is_cut_off = (f->flags & PEER_CUT_OFF) != 0,
+                               .hears_none = (f->flags & PEER_UNHEARD) != 0,
                                .body_len = f->body_len };
 }
 

@@ -34,6 +34,7 @@ struct peer_pong {
     bool is_busier;         /* that node's load explains it */
     bool has_skew;          /* a member's clock differs from the sender's */
     bool is_cut_off;        /* the sender cannot replicate, so its writes fail */
+    bool hears_none;        /* ... and waits for the network: node/peer/network_pause.h */
     uint32_t body_len;      /* if hits are wanted: peer_write_hits(), then peer_write_sizes() */
 };
 struct peer_frame peer_control_write_pong(const struct peer_pong *m);

@@ -49,10 +49,14 @@ def site(count: int = 3) -> Iterator[tuple[Network, Cluster, Node]]:
         network.close()
 
 
-def drop(network: Network, machines: list[int]) -> None:
-    """Only the clients still reach these machines."""
+def drop(network: Network, machines: list[int], near: tuple[int, ...] = ()) -> None:
+    """Only the clients still reach these machines, and the gateway those that are near it."""
+    kept = [{GATEWAY, node} for node in near]
     for i in range(GATEWAY + 1):
-        network.deaf(i, [k for k in range(GATEWAY + 1) if k != i and {i, k} & set(machines)])
+        others = [k for k in range(GATEWAY + 1)
+                  if k != i and {i, k} & set(machines) and {i, k} not in kept]
+        if others:
+            network.deaf(i, others)
 
 
 def browse(server: Node, size: int, over: threading.Event) -> list[str]:
@@ -71,7 +75,7 @@ def browse(server: Node, size: int, over: threading.Event) -> list[str]:
 
 
 def outlasts(network: Network, c: Cluster, gateway: Node, machines: list[int],
-             seconds: float) -> None:
+             seconds: float, near: tuple[int, ...] = ()) -> None:
     """Pauses the network of these machines.  Each delete comes from a client that closes."""
     rows, over, name = records(b"row", 100), threading.Event(), f"a pause of {seconds} s"
     write(gateway, rows)
@@ -79,7 +83,7 @@ def outlasts(network: Network, c: Cluster, gateway: Node, machines: list[int],
         users = [pool.submit(browse, server, size, over)
                  for server in (gateway, c.node(0)) for size in (10, 10, 1000, 100000)]
         try:
-            drop(network, machines)
+            drop(network, machines, near)
             for key in rows:  # these sleeps are the pause
                 with gateway.conn() as conn:
                     conn.send(b"set %s 0 0 1 noreply\r\n2\r\ndelete %s noreply\r\n" % (key, key))
@@ -108,6 +112,13 @@ def switch_pauses() -> None:
                 outlasts(network, c, gateway, list(range(count)), seconds)
 
 
+def switch_pauses_while_the_gateway_hears_nodes() -> None:
+    """The gateway shares the machine of one node, or reaches all over another network."""
+    for near in (0,), (0, 1, 2):
+        with site() as (network, c, gateway):
+            outlasts(network, c, gateway, [0, 1, 2], 3, near)
+
+
 def long_outage_is_a_finding() -> None:
     with site() as (network, c, gateway), gateway.conn() as conn:
         drop(network, [GATEWAY])
@@ -120,4 +131,5 @@ def long_outage_is_a_finding() -> None:
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([gateway_pauses, switch_pauses, long_outage_is_a_finding])
+    tap.run([gateway_pauses, switch_pauses, switch_pauses_while_the_gateway_hears_nodes,
+             long_outage_is_a_finding])

@@ -185,7 +185,8 @@ request_is_needed(const struct request *r)
 {
     bool is_congested = r->link ? link_is_congested(r->link) : network_pause_lasts(r->peers);
 
-    return r->kind == REQUEST_COMMANDS && r->block != NULL && is_congested &&
+    return r->kind == REQUEST_COMMANDS && r->block != NULL &&
+           (is_congested || network_pause_may_begin(r->peers)) &&
            (request_must_run(r) || request_follows_kept(r));
 }
 

@@ -14,7 +14,9 @@ ping_server_answer(struct client *d, struct gateway_server *gateway, const struc
 {
     struct worker *w = d->worker;
     struct peer_ping ping = peer_control_read_ping(f);
-    struct peer_pong pong = { .id = ping.id, .is_cut_off = w->peers && w->peers->is_cut_off };
+    struct peer_pong pong = { .id = ping.id,
+                              .is_cut_off = w->peers && w->peers->is_cut_off,
+                              .hears_none = network_pause_hears_none(w->peers) };
 
     if (ping.is_gateway ? !gateway_server_ping(d, gateway, &ping, body) : d->tenant != NULL) {
         return false;

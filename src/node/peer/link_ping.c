@@ -233,6 +233,7 @@ link_ping_answered(struct link *l, const struct peer_frame *f, struct slice body
     l->pinged = 0;
     if (l->peers->worker->view->is_gateway) {
         link_gateway_answered(l, body, now);
+        network_pause_answered(l->peers, pong.hears_none, now);
     }
     link_route_answered(l, pong.is_cut_off, now);
     /* A pong does not show that the peer makes progress with requests. SWIM has pings of its own,

@@ -22,6 +22,10 @@ pause_set(struct peers *p, usec_t since, usec_t until)
 {
     struct node *n = p->worker->node;
 
+    /* Answers that are always late must not prolong it for ever. */
+    if (p->pause.late_since != 0) {
+        until = num_min_i64(until, p->pause.late_since + HOLD_TIME + RECOVERY);
+    }
     p->pause.until = until;
     if (is_reporter(p)) {
         atomic_store_explicit(&n->unheard_since, since, memory_order_relaxed);
@@ -65,11 +69,22 @@ network_pause_heard(struct peers *p, usec_t now)
         /* A full network stalls all links now and then, which must not disable its timeouts. */
         usec_t recovery = num_min_i64(RECOVERY, SILENCES * (now - p->pause.asked_at));
 
+        p->pause.late_since = p->pause.late_since != 0 ? p->pause.late_since : p->pause.asked_at;
         pause_set(p, 0, now + recovery);
         links_redial(p, now);
+    } else {
+        p->pause.late_since = 0;
     }
     p->pause.heard_at = now;
     p->pause.asked_at = 0;
+}
+
+void
+network_pause_answered(struct peers *p, bool hears_none, usec_t now)
+{
+    if (hears_none) {
+        pause_set(p, 0, now + RECOVERY);
+    }
 }
 
 static bool
@@ -105,6 +120,24 @@ pause_begin(struct peers *p)
     pause_set(p, since, since + HOLD_TIME);
 }
 
+/* A gateway that hears some node learns from the pongs whether the nodes hear each other. */
+static void
+nodes_poll(struct peers *p, usec_t now)
+{
+    bool waits = false;
+
+    for (const struct link *l = p->first; l != NULL; l = l->next) {
+        waits |= l->first != NULL && now - l->moved_at >= ANSWER_WAIT;
+    }
+    if (waits && now - p->pause.polled_at >= LINK_SILENCE) {
+        p->pause.polled_at = now;
+        links_ask(p, now);
+    }
+    if (waits) {
+        peers_wake_by(p, p->pause.polled_at + LINK_SILENCE);
+    }
+}
+
 void
 network_pause_step(struct peers *p, usec_t now)
 {
@@ -114,6 +147,9 @@ network_pause_step(struct peers *p, usec_t now)
     bool waits = false;
 
     if (now - s->heard_at < LINK_SILENCE) {
+        if (p->worker->view->is_gateway) {
+            nodes_poll(p, now);
+        }
         return;
     }
     for (unsigned i = 0; i < p->at_count; i++) {
@@ -160,6 +196,19 @@ network_pause_holds(const struct peers *p)
 {
     return p != NULL && network_pause_lasts(p) &&
            !SETTINGS_LIVE(p->worker->node->settings->chosen[SETTING_peer_timeout]);
+}
+
+bool
+network_pause_may_begin(const struct peers *p)
+{
+    return p->pause.asked_at != 0 && !is_unanswered(p, p->worker->now);
+}
+
+bool
+network_pause_hears_none(const struct peers *p)
+{
+    return p != NULL && network_pause_lasts(p) &&
+           atomic_load_explicit(&p->worker->node->unheard_since, memory_order_relaxed) != 0;
 }
 
 bool

@@ -13,6 +13,9 @@
  * between retransmissions, so the other links may take that long. A node that refuses connections
  * is never waited for. An idle worker notices a pause late, so the first worker tells the others.
  *
+ * A gateway may still hear a node, as on the same machine. So the nodes' pongs tell of their pause,
+ * and a gateway asks for them while a command waits in vain.
+ *
  * A node with a single peer assumes a pause only if its gateways have fallen silent too, as
  * cluster/swim_pause.c does.
  *
@@ -29,13 +32,17 @@ struct peers;
 
 /* Of one worker. Zeroed: there is no pause. */
 struct network_pause {
-    usec_t heard_at; /* the last input on any link */
-    usec_t asked_at; /* the first pings after that; 0: none were needed */
-    usec_t until;    /* the end of the wait; in the past if there is none */
+    usec_t heard_at;   /* the last input on any link */
+    usec_t asked_at;   /* the first pings after that; 0: none were needed */
+    usec_t until;      /* the end of the wait; in the past if there is none */
+    usec_t late_since; /* no answer has been in time since these pings; 0: the last one was */
+    usec_t polled_at;  /* a gateway's last pings beside a link that is heard */
 };
 
 /* Call for each input on a link. A handshake is none: the workers of that node may hang. */
 void network_pause_heard(struct peers *p, usec_t now);
+/* Call for each pong that a gateway gets. */
+void network_pause_answered(struct peers *p, bool hears_none, usec_t now);
 /* Sends the pings, and begins the pause. Call first in peers_tick(). */
 void network_pause_step(struct peers *p, usec_t now);
 
@@ -43,6 +50,10 @@ void network_pause_step(struct peers *p, usec_t now);
 bool network_pause_lasts(const struct peers *p);
 /* True if, besides, commands wait beyond peer_timeout. p may be NULL. */
 bool network_pause_holds(const struct peers *p);
+/* True if the pings that decide on a pause are under way. */
+bool network_pause_may_begin(const struct peers *p);
+/* True during a pause in which this process has heard no node yet. p may be NULL. */
+bool network_pause_hears_none(const struct peers *p);
 /* True if the wait has ended, and still no node is heard. p may be NULL. */
 bool network_pause_is_overdue(const struct peers *p);
 /* True if the pause lasts, and may be why this link is silent. */

@@ -190,7 +190,7 @@ quorum_is_pending(const struct worker *w, const struct command *c)
 struct quorum_write
 quorum_write_begin(const struct worker *w)
 {
-    return (struct quorum_write){ .lease_until = lease_until(w), .doubts = w->view->quorum.doubts };
+    return (struct quorum_write){ .at = w->now, .lease_until = lease_until(w), .doubts = w->view->quorum.doubts };
 }
 
 enum quorum_verdict
@@ -203,6 +203,11 @@ quorum_write_check(const struct worker *w, const struct quorum_write *write)
     }
     if (write->doubts != q->doubts || !q->is_used) {
         return QUORUM_REFUSE; /* another primary may have served meanwhile */
+    }
+    /* After a pause of the network, the dead replica may think that it has had this write. */
+    if (write->is_skipped &&
+        w->now - write->at > SETTINGS_LIVE(w->node->settings->cluster.peer_timeout) + ACK_DELAY) {
+        return QUORUM_REFUSE;
     }
     if (lease_lasts(w, lease_until(w)) && (!write->is_skipped || q->is_agreed)) {
         return QUORUM_SERVE;

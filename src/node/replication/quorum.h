@@ -46,7 +46,7 @@ quorum_must_wait(const struct worker *w, const struct command *c)
 
 /* The conditions under which a write was executed. */
 struct quorum_write {
-    usec_t   lease_until;
+    usec_t   at, lease_until;
     uint64_t doubts;
     bool     is_skipped; /* a replica has died instead of answering: the agreed ring must say so */
 };

@@ -3,6 +3,7 @@
  */
 #include "mesh.h"
 #include "node/core/conn_table.h"
+#include "node/replication/quorum.h"
 #include "node/session/session_impl.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -176,6 +177,50 @@ Test(network_pause, own_peer_timeout_ends_reads_but_no_deletes)
     network_set(false);
     run(MS(2000));
     cr_expect(has_got(&other, "DELETED\r\n"));
+}
+
+Test(network_pause, delete_outlasts_a_peer_timeout_that_ends_before_the_pause_is_noticed)
+{
+    begin(3, "peer_timeout=200ms");
+    network_set(true);
+    SAY(&other, "delete %s\r\n", key);
+    run(MS(3000));
+    network_set(false);
+    run(MS(2000));
+    cr_expect(has_got(&other, "DELETED\r\n"));
+}
+
+Test(network_pause, answers_that_are_always_late_end_the_pause)
+{
+    begin(3, NULL);
+    struct peers *p = mesh.node[0].worker->peers;
+
+    for (unsigned i = 0; i < 40; i++) {
+        p->pause.asked_at = p->worker->now;
+        p->worker->now += MS(400);
+        network_pause_heard(p, p->worker->now);
+        cr_expect(i > 30 || network_pause_lasts(p), "answer %u", i);
+    }
+    cr_expect(not(network_pause_lasts(p)));
+    p->worker->now = mesh.node[0].now;
+}
+
+Test(network_pause, held_lock_is_not_acknowledged_without_a_replica_that_has_died_since)
+{
+    begin(3, "write_levels=lock=quorum");
+    mesh.quorum = (struct view_quorum){
+        .has_leases = true, .is_used = true, .is_agreed = true, .ring.generation = 1
+    };
+    mesh_settle(&mesh);
+    const struct worker *w = mesh.node[0].worker;
+    struct quorum_write write = quorum_write_begin(w);
+
+    write.is_skipped = true;
+    atomic_store(&mesh.node[0].node->lease_until, mesh.node[0].now + MS(60000));
+    run(MS(3000));
+    cr_expect(eq(int, quorum_write_check(w, &write), QUORUM_SERVE));
+    run(MS(2000));
+    cr_expect(eq(int, quorum_write_check(w, &write), QUORUM_REFUSE));
 }
 
 Test(network_pause, quiet_writes_of_a_closed_client_keep_their_order)
