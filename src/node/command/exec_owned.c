@@ -23,12 +23,16 @@ key_may_have_changed(struct worker *w, const struct command *c, usec_t since)
     return store_decide_handoff(w->ctx, &probe) != STORE_MISSING;
 }
 
-/* True if the key's record may include an earlier attempt, of which this node has no id. */
+/* True if the key's record may include an earlier attempt, of which this node has no id. A minority
+ * has not heard what the other side has executed. */
 static bool
 retry_may_repeat(const struct exec_ctx *x, const struct command *c, usec_t tried_at)
 {
     const struct request_dedup *ids = x->worker->node->requests;
 
+    if (c->key.len > 0 && x->worker->view && x->worker->view->minority) {
+        return true;
+    }
     return c->key.len > 0 &&
            (request_dedup_may_miss(ids, c->hash, tried_at) ||
             request_dedup_may_forget(ids, x->request, tried_at)) &&
