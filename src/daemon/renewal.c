@@ -346,8 +346,9 @@ renewal_force(struct renewal *r)
 /* Checks copies of the files, and gives up the lock meanwhile.  Returns false if another thread
  * has changed the originals, which voids the check. */
 static bool
-group_check_locked(struct renewal *r, struct group *g)
+group_check_locked(struct renewal *r, struct group *g, bool is_forced)
 {
+    bool may_load = is_forced || group_digest(g) != g->loaded;
     struct watched_file before[GROUP_FILES], after[GROUP_FILES];
     char path[SETTINGS_TEXT_MAX];
 
@@ -359,6 +360,9 @@ group_check_locked(struct renewal *r, struct group *g)
     (void)pthread_mutex_unlock(&r->lock);
     bool has_changed = files_check(after, r->inotify);
 
+    for (size_t i = 0; may_load && i < GROUP_FILES; i++) {
+        watched_file_probe(&after[i]);
+    }
     (void)pthread_mutex_lock(&r->lock);
     for (size_t i = 0; i < GROUP_FILES; i++) {
         if (before[i].changes != g->files[i].changes) {
@@ -389,7 +393,7 @@ set_check(void *arg)
     watched_file_read_events(r->files, GROUPS * GROUP_FILES, r->inotify);
     for (struct group *g = r->groups; g < r->groups + GROUPS; g++) {
         if (group_set(g) == s->id) {
-            while (!group_check_locked(r, g)) {
+            while (!group_check_locked(r, g, due == DUE_ALL)) {
             }
             has_changes = has_changes || group_is_due(g);
         }

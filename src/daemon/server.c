@@ -483,9 +483,10 @@ server_stop(struct server *srv)
     srv->gateway = NULL;
     peer_auth_close(srv->peer_auth);
     srv->peer_auth = NULL;
-    file_watch_free(srv->files);
-    renewal_free(srv->renewal);
-    loop_fini(&srv->loop);
+    if (file_watch_free(srv->files)) {
+        renewal_free(srv->renewal);
+        loop_fini(&srv->loop);
+    }
     cyrus_close(srv->cyrus); /* last, because it may block */
     srv->cyrus = NULL;
     config_reload_free(srv->reload);

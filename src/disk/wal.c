@@ -25,6 +25,7 @@ struct wal {
     struct {
         uint64_t tail, end;
     } seen; /* by the last wal_was_changed() */
+    _Atomic uint64_t steps;
 };
 
 /* Marks the segment as failed. */
@@ -44,6 +45,7 @@ old_sync_first(struct wal *l)
 {
     int error = l->dir->vfs->ops->sync(l->old[0]);
 
+    l->steps++;
     l->dir->vfs->ops->close(l->old[0]);
     l->old_count--;
     memmove(l->old, l->old + 1, l->old_count * sizeof *l->old);
@@ -154,6 +156,7 @@ wal_rotate(struct wal *l, struct err_detail *d)
     datadir_name(FILE_LOG, head.number, false, name);
     l->now.compress.team = l->dir->team;
     int error = block_writer_create(&l->now, l->dir->vfs, name, l->mode, &head);
+    l->steps++;
     /* Reuse the number after a failure, to leave no gap, unless such a file exists. */
     l->dir->next += error == 0 || error == EEXIST;
     if (error != 0) {
@@ -183,6 +186,7 @@ wal_append(struct wal *l, const struct iovec *entries, int count, const struct b
     }
     uint64_t from = l->now.end;
     int error = block_writer_append(&l->now, &what, entries, count, l->ahead);
+    l->steps++;
     if (error != 0) {
         return log_fail(l, error, "write", d);
     }
@@ -201,10 +205,12 @@ wal_sync(struct wal *l, struct err_detail *d)
     }
     if (error == 0 && l->now.synced < l->now.end) {
         error = block_writer_sync(&l->now);
+        l->steps++;
     }
     if (error == 0 && l->has_new_name) {
         error = l->dir->vfs->ops->sync_names(l->dir->vfs);
         l->has_new_name = error != 0;
+        l->steps++;
     }
     return error != 0 ? log_fail(l, error, "sync", d) : ERR_OK;
 }
@@ -257,4 +263,10 @@ uint64_t
 wal_bytes(const struct wal *l)
 {
     return l->bytes;
+}
+
+uint64_t
+wal_steps(const struct wal *l)
+{
+    return l->steps;
 }

@@ -58,3 +58,5 @@ uint64_t wal_segment(const struct wal *l);
 uint64_t wal_segment_bytes(const struct wal *l);
 /* Bytes of blocks appended since wal_open(). */
 uint64_t wal_bytes(const struct wal *l);
+/* Counts the appends, syncs and new segments that the disk has answered. Any thread. */
+uint64_t wal_steps(const struct wal *l);

@@ -30,15 +30,17 @@ LARGE = b"v" * 50000
 
 
 class FileServer:
-    """Serves the files of self.export at self.path."""
+    """Serves the files of self.export at self.path. As with NFS, the kernel may answer stat()
+    from its cache for some seconds."""
 
-    def __init__(self) -> None:
+    def __init__(self, cache_seconds: int = 0) -> None:
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="magpie-t-"))
         self.export, self.path = self.folder / "export", self.folder / "data-0"
         self.export.mkdir()
         self.path.mkdir()
-        self.proc = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "bindfs", "-f", "-o",
-                                      "attr_timeout=0,entry_timeout=0", self.export, self.path])
+        cache = f"attr_timeout={cache_seconds},entry_timeout={cache_seconds}"
+        self.proc = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "bindfs", "-f", "-o", cache,
+                                      self.export, self.path])
         wait_until(self.path.is_mount)
 
     def __enter__(self) -> "FileServer":
@@ -154,13 +156,82 @@ def cluster_node_answers_beside_its_files_of_keys_and_logins() -> None:
                    "the new key is saved")
 
 
+def waits_for_fuse(node: Node, thread: str = "*") -> bool:
+    """thread: its id; that of the main thread is the pid."""
+    for path in pathlib.Path(f"/proc/{node.proc.pid}/task").glob(thread + "/wchan"):
+        with contextlib.suppress(OSError):
+            if path.read_text().startswith(("request_wait_answer", "fuse_")):
+                return True
+    return False
+
+
+def sighup_leaves_the_node_answering_if_stat_is_cached() -> None:
+    with FileServer(cache_seconds=600) as disk:
+        users = disk.path / "users"
+        users.write_text("first:pw\n")
+        with Node(0, f"--auth-file={users}") as node:
+            with disk.hangs():
+                node.proc.send_signal(signal.SIGHUP)
+                tap.ok(poll(lambda: waits_for_fuse(node)), "a thread waits for the file")
+                tap.ok(not waits_for_fuse(node, str(node.proc.pid)), "it is not the main thread")
+            tap.ok(has_login(node, b"first"), "the users stay")
+
+
+def stop_does_not_wait_for_an_input_that_hangs() -> None:
+    """The configuration shares its file system with the data directory, which works."""
+    with FileServer() as disk, tempfile.TemporaryDirectory() as folder:
+        users, config = disk.path / "users", pathlib.Path(folder) / "magpie.conf"
+        users.write_text("first:pw\n")
+        config.write_text(f"auth_file = {users}\ndata_dir = {folder}/data\n")
+        node = Node(0, f"--config={config}", "--drain-timeout=0")
+        with disk.hangs():
+            tap.ok(poll(lambda: waits_for_fuse(node)), "a thread waits for the file")
+            tap.is_(node.stop(), 0, "the node stops in order")
+
+
+def stop_gives_up_a_write_of_the_key_file_that_hangs() -> None:
+    with FileServer() as disk:
+        keyrings.new_key("alone")
+        shutil.copy(keyrings.path("alone"), disk.path / "keys")
+        with Cluster(1, cluster_keys=f"{disk.path}/keys") as c, disk.hangs():
+            node = c.node(0)
+            node.once(b"cluster keys install\r\n")
+            tap.ok(poll(lambda: len(keyrings.ring(node)) == 2), "the node takes a new key")
+            tap.is_(node.stop(), 0, "it stops")
+            tap.ok("cannot save changed keys" in node.stderr(), "and warns", node.stderr())
+
+
+def tenant_does_not_find_the_directory_in_a_finding() -> None:
+    with FileServer() as disk, tenants.files() as files, \
+            Node(0, f"--data-dir={disk.path}", *files.options) as node, disk.hangs():
+        def findings(name: str) -> str:
+            return tenants.User(node, name).say(b"stats findings\r\n").decode()
+
+        tap.ok(poll(lambda: str(disk.path) in findings("admin")), "an operator does")
+        text = findings("shop")
+        tap.ok("disk_failed" in text and str(disk.path) not in text, "a tenant does not", text)
+
+
+def can_mount() -> bool:
+    """Root in a container may lack the right to mount, or to open the device."""
+    if os.geteuid() != 0 or not all(map(shutil.which, ("bindfs", "setpriv", "unshare"))):
+        return False
+    command = "unshare", "--mount", "sh", "-c", ": <> /dev/fuse"
+    return os.path.exists("/dev/fuse") and \
+        subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+
 if __name__ == "__main__":
     program_exists()
-    if os.geteuid() != 0 or not shutil.which("bindfs") or not os.path.exists("/dev/fuse"):
-        tap.skip_all("a FUSE mount needs root and bindfs")
+    if not can_mount():
+        tap.skip_all("a FUSE mount needs root, /dev/fuse and bindfs")
     if not os.environ.get("HAS_OWN_MOUNTS"):
         os.environ["HAS_OWN_MOUNTS"] = "yes"
         os.execvp("unshare", ["unshare", "--mount", sys.executable, *sys.argv])
     tap.run([node_serves_from_memory_and_recovers, readonly_refuses_writes_until_the_disk_answers,
              hang_under_light_load_is_a_finding_and_leaves_no_gap, stop_ends_the_node,
-             cluster_node_answers_beside_its_files_of_keys_and_logins])
+             cluster_node_answers_beside_its_files_of_keys_and_logins,
+             sighup_leaves_the_node_answering_if_stat_is_cached,
+             stop_does_not_wait_for_an_input_that_hangs,
+             stop_gives_up_a_write_of_the_key_file_that_hangs,
+             tenant_does_not_find_the_directory_in_a_finding])

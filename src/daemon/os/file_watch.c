@@ -9,16 +9,17 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define CHECK_EVERY USEC_PER_SEC
-#define ROWS_MAX    32u
+#define CHECK_EVERY  USEC_PER_SEC
+#define ROWS_MAX     32u
+#define STOP_SECONDS 1 /* that a stop waits for the check of an input */
 
-/* A file system and its thread. */
+/* The inputs of a file system, or its other files, and their thread. */
 struct volume {
     struct file_watch *watch;
     dev_t device;
+    bool has_inputs;
     struct thread_worker thread;
     bool runs;
-    bool has_own_files; /* that are no inputs */
 };
 
 struct entry {
@@ -96,16 +97,16 @@ device_of(const char *path)
 }
 
 static struct volume *
-volume_get(struct file_watch *w, dev_t device)
+volume_get(struct file_watch *w, dev_t device, bool has_inputs)
 {
     struct volume *v = w->volumes;
 
     for (; v < w->volumes + w->volume_count; v++) {
-        if (v->device == device) {
+        if (v->device == device && v->has_inputs == has_inputs) {
             return v;
         }
     }
-    *v = (struct volume){ .watch = w, .device = device };
+    *v = (struct volume){ .watch = w, .device = device, .has_inputs = has_inputs };
     w->volume_count++;
     return v;
 }
@@ -149,9 +150,8 @@ bool
 file_watch_add(struct file_watch *w, const struct file_watch_row *row)
 {
     assert(w->count < ROWS_MAX && (row->kind == FILE_WATCH_HELD) == (row->place != NULL));
-    struct volume *v = volume_get(w, device_of(row->path));
+    struct volume *v = volume_get(w, device_of(row->path), row->kind == FILE_WATCH_INPUT);
 
-    v->has_own_files |= row->kind != FILE_WATCH_INPUT;
     w->entries[w->count] = (struct entry){ .row = *row, .volume = v };
     w->count++;
     return row->is_idle || v->runs || volume_wake(v);
@@ -169,7 +169,7 @@ void
 file_watch_finish(struct file_watch *w)
 {
     for (unsigned i = 0; w != NULL && i < w->volume_count; i++) {
-        if (w->volumes[i].has_own_files) {
+        if (!w->volumes[i].has_inputs) {
             volume_stop(&w->volumes[i]);
         }
     }
@@ -180,15 +180,23 @@ file_watch_finish(struct file_watch *w)
     }
 }
 
-void
+bool
 file_watch_free(struct file_watch *w)
 {
+    bool has_ended = true;
+
     if (w == NULL) {
-        return;
+        return true;
     }
-    for (unsigned i = 0; i < w->volume_count; i++) {
-        volume_stop(&w->volumes[i]);
+    for (struct volume *v = w->volumes; v < w->volumes + w->volume_count; v++) {
+        assert(v->has_inputs || !v->runs);
+        if (v->runs && !thread_worker_try_stop(&v->thread, STOP_SECONDS)) {
+            has_ended = false;
+        }
     }
-    (void)pthread_mutex_destroy(&w->lock);
-    free(w);
+    if (has_ended) {
+        (void)pthread_mutex_destroy(&w->lock);
+        free(w);
+    }
+    return has_ended;
 }

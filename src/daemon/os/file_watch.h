@@ -2,12 +2,14 @@
  * file_watch.h - checks the files of a running process each second, so that no event loop does.
  *
  * Each owner of a file adds a row to one table.  The rows of a file system share a thread,
- * mp-files, so a file system that hangs holds up no other.  A check leaves to the owner's thread
- * whatever must be done there.
+ * mp-files, so a file system that hangs holds up no other.  Its inputs have a second thread, because
+ * the files of such a row may be anywhere.  A check leaves to the owner's thread whatever must be
+ * done there.
  *
  * Main thread, unless noted.  Tested in t/cluster/watched_files.py and t/scenarios/hung_disk.py.
  */
 #pragma once
+#include "base/err.h"
 #include "daemon/os/file_place.h"
 
 struct file_watch;
@@ -32,7 +34,7 @@ struct file_watch_row {
 
 /* Stores m.  Returns NULL if out of memory.  The caller frees the result with file_watch_free(). */
 struct file_watch *file_watch_new(struct metrics *m);
-/* Adds a row, which is checked after earlier ones on its file system.  Returns false if no
+/* Adds a row, which is checked after the earlier ones of its thread.  Returns false if no
  * thread can be started.  Touches the file system, so it is only for the start of the process. */
 bool file_watch_add(struct file_watch *w, const struct file_watch_row *row);
 /* Runs the checks now, where no file system hangs. */
@@ -40,5 +42,6 @@ void file_watch_wake(struct file_watch *w);
 /* Checks all rows but the inputs a last time, and ends them.  Waits for their file systems.  NULL
  * is allowed. */
 void file_watch_finish(struct file_watch *w);
-/* Ends all checks.  NULL is allowed. */
-void file_watch_free(struct file_watch *w);
+/* Ends all checks, after file_watch_finish().  Returns false if the check of an input hangs; all
+ * that it uses must then stay until the process exits.  NULL is allowed. */
+MUST_CHECK bool file_watch_free(struct file_watch *w);

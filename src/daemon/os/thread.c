@@ -1,4 +1,4 @@
-#define _GNU_SOURCE /* pthread_setattr_default_np(), pthread_setname_np() */
+#define _GNU_SOURCE /* the pthread functions that end in _np */
 #include "daemon/os/thread.h"
 #include "base/panic.h"
 
@@ -106,13 +106,36 @@ thread_worker_wake(struct thread_worker *t)
     pthread_mutex_unlock(&t->lock);
 }
 
-void
-thread_worker_stop(struct thread_worker *t)
+static void
+worker_tell_stop(struct thread_worker *t)
 {
     pthread_mutex_lock(&t->lock);
     t->stop = true;
     pthread_cond_signal(&t->changed);
     pthread_mutex_unlock(&t->lock);
+}
+
+bool
+thread_worker_try_stop(struct thread_worker *t, time_t seconds)
+{
+    struct timespec until;
+
+    worker_tell_stop(t);
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec += seconds;
+    if (pthread_timedjoin_np(t->id, NULL, &until) != 0) {
+        (void)pthread_detach(t->id);
+        return false;
+    }
+    pthread_cond_destroy(&t->changed);
+    pthread_mutex_destroy(&t->lock);
+    return true;
+}
+
+void
+thread_worker_stop(struct thread_worker *t)
+{
+    worker_tell_stop(t);
     pthread_join(t->id, NULL);
     pthread_cond_destroy(&t->changed);
     pthread_mutex_destroy(&t->lock);

@@ -40,3 +40,6 @@ void thread_worker_sleep(struct thread_worker *t, usec_t time);
 void thread_worker_wake(struct thread_worker *t);
 /* Sets stop, waits for the thread to end and destroys the lock. */
 void thread_worker_stop(struct thread_worker *t);
+/* The same, but returns false if the thread has not ended in time.  It may then go on using its
+ * memory until the process exits. */
+bool thread_worker_try_stop(struct thread_worker *t, time_t seconds);

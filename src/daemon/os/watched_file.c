@@ -132,6 +132,16 @@ watched_file_check(struct watched_file *f, int inotify)
 }
 
 void
+watched_file_probe(const struct watched_file *f)
+{
+    struct watched_file copy = *f;
+
+    if (f->path != NULL && f->defect == NULL) {
+        content_read(&copy);
+    }
+}
+
+void
 watched_file_init(struct watched_file *f, const char *path, int inotify)
 {
     struct stat st;

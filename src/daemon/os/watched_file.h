@@ -36,6 +36,9 @@ void watched_file_init(struct watched_file *f, const char *path, int inotify);
 void watched_file_read_events(struct watched_file *files, size_t count, int inotify);
 /* Updates the digest.  Returns true if the file has changed since the last check. */
 bool watched_file_check(struct watched_file *f, int inotify);
+/* Reads the file and discards the bytes.  stat() may come from a cache, as with NFS, so only this
+ * call waits for a file system that hangs. */
+void watched_file_probe(const struct watched_file *f);
 /* Returns why the file should not be loaded, such as "is empty", or NULL.  has_lines: a part of a
  * line may be valid in its format. */
 const char *watched_file_defect(const struct watched_file *f, bool has_lines);

@@ -260,8 +260,7 @@ keyring_file_open(const char *path, const char *cluster, struct keyring_file **r
 void
 keyring_file_close(struct keyring_file *k)
 {
-    if (k != NULL) {
-        keyring_file_finish_writes(k);
+    if (k != NULL && keyring_file_finish_writes(k)) {
         (void)pthread_cond_destroy(&k->written);
         (void)pthread_mutex_destroy(&k->lock);
         secret_free(k, sizeof *k);

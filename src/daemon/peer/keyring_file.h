@@ -18,7 +18,8 @@ struct keyring_file;
  * key ring.  Stores path and the cluster name.  The caller owns the result. */
 MUST_CHECK err_t keyring_file_open(const char *path, const char *cluster, struct keyring_file **ret,
                                    struct err_detail *d);
-/* Call when no thread needs keys any more.  NULL is allowed. */
+/* Call when no thread needs keys any more.  After keyring_file_limit_waits(), it gives up a write
+ * that hangs.  NULL is allowed. */
 void keyring_file_close(struct keyring_file *k);
 
 /* A copy of the ring.  Owner thread. */

@@ -48,5 +48,6 @@ struct keyring_file {
 bool keyring_file_run_job(const struct keyring_file *k);
 /* Saves the keys and the goal; keyring_file_are_saved() has the result.  Owner thread. */
 void keyring_file_save(struct keyring_file *k);
-/* Waits for the pending writes, however long they take.  Owner thread. */
-void keyring_file_finish_writes(struct keyring_file *k);
+/* Waits for the pending writes.  Returns false if one hangs, whereupon k must stay until the
+ * process exits.  Owner thread. */
+bool keyring_file_finish_writes(struct keyring_file *k);

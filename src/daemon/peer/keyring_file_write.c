@@ -11,6 +11,7 @@
 
 /* A rotation relies on the result, and a working disk has it sooner. */
 #define WRITE_WAIT (250 * USEC_PER_MSEC)
+#define STOP_WAIT  (5 * USEC_PER_SEC)
 
 static void *
 writer_main(void *arg)
@@ -121,9 +122,19 @@ keyring_file_poll(struct keyring_file *k)
     return k->write == WRITE_NONE;
 }
 
-void
+bool
 keyring_file_finish_writes(struct keyring_file *k)
 {
-    k->limits_waits = false;
-    write_await(k, 0);
+    write_await(k, STOP_WAIT);
+    if (k->write == WRITE_NONE) {
+        return true;
+    }
+    if (k->job.ring.count > 0 || k->write == WRITE_OUTDATED) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cluster_keys: cannot save changed keys to %.150s: %s; this node may fail to "
+                 "rejoin after a restart",
+                 k->path, "a write has not ended");
+    }
+    (void)pthread_detach(k->writer);
+    return false;
 }

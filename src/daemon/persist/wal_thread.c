@@ -123,6 +123,7 @@ writer_work(struct wal_thread *w, enum thread_req thread_req)
     if (clock_now() - w->checked_at >= CHECK_EVERY || thread_req == THREAD_REQ_SYNC) {
         w->checked_at = clock_now();
         wal_writer_check_files(w->wal_writer);
+        w->steps++;
     }
     ring_file_step(w->config.ring);
     w->is_busy = false;
@@ -224,7 +225,7 @@ void
 wal_thread_watch(struct wal_thread *w, usec_t now)
 {
     bool is_busy = w->is_busy;
-    uint64_t progress = w->steps + wal_writer_bytes(w->wal_writer);
+    uint64_t progress = w->steps + wal_writer_steps(w->wal_writer);
     bool stops = wal_writer_wants_stop(w->wal_writer);
 
     if (wal_writer_set_hanging(w->wal_writer, wal_hang_look(&w->hang, is_busy, progress, now))) {

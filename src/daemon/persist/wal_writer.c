@@ -398,6 +398,12 @@ wal_writer_bytes(const struct wal_writer *s)
 }
 
 uint64_t
+wal_writer_steps(const struct wal_writer *s)
+{
+    return wal_steps(s->log);
+}
+
+uint64_t
 wal_writer_gaps(const struct wal_writer *s)
 {
     return atomic_load_explicit(&s->lacks, memory_order_acquire);

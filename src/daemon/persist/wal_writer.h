@@ -58,6 +58,8 @@ bool wal_writer_goes_on(const struct wal_writer *s);
 /* Applies on_disk_error while a call of the owner thread hangs (node/wal/wal_hang.h).  Returns true
  * if the workers must be woken.  One other thread, which calls it regularly. */
 bool wal_writer_set_hanging(struct wal_writer *s, bool hangs);
+/* Returns wal_steps() of the log.  Any thread. */
+uint64_t wal_writer_steps(const struct wal_writer *s);
 /* True if the node must stop because of a disk failure.  Any thread. */
 bool wal_writer_wants_stop(const struct wal_writer *s);
 

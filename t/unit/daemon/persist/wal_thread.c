@@ -8,6 +8,7 @@
 #include "drive.h"
 #include "effort.h"
 #include "node/wal/wal_buffer.h"
+#include "node/wal/wal_hang.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -46,6 +47,8 @@ fail_syncs(void *arg, enum disk_call call, const char *name, size_t bytes)
     }
 }
 
+static void (*disk_hook)(void *, enum disk_call, const char *, size_t) = fail_syncs;
+
 static void
 begin(const char *fsync)
 {
@@ -55,7 +58,7 @@ begin(const char *fsync)
 
     drive_node_init_log(&n, options, true);
     disk_init(&disk, 1);
-    disk.hook = fail_syncs;
+    disk.hook = disk_hook;
     cr_assert_eq(datadir_open(&disk.vfs, 0, "test", &dir, &d), ERR_OK, "%s", d.text);
     facts = ring_file_new(&dir);
     config.node = n.node;
@@ -153,5 +156,47 @@ Test(wal_thread, concurrent_sync_and_rotation_succeed, .timeout = 120)
         last = segment;
     }
     pthread_join(other, NULL);
+    end();
+}
+
+static _Atomic usec_t sync_time; /* as wal_thread_watch() sees it */
+static _Atomic bool has_refused;
+
+static void
+watch_syncs(void *arg, enum disk_call call, const char *name, size_t bytes)
+{
+    static usec_t now;
+
+    (void)arg;
+    (void)name;
+    (void)bytes;
+    if (call != DISK_SYNC && call != DISK_SYNC_NAMES) {
+        return;
+    }
+    for (usec_t end = now + sync_time; now < end; now += WAL_HANG_LOOK_EVERY) {
+        wal_thread_watch(writer, now);
+        has_refused = has_refused || wal_buffer_is_read_only(n.node->wal);
+    }
+}
+
+/* A new segment needs several syncs, and no write lies between them. */
+Test(wal_thread, slow_syncs_in_a_row_are_no_hang, .timeout = 120)
+{
+    uint64_t lacks;
+
+    disk_hook = watch_syncs;
+    begin("fsync=no");
+    sync_time = WAL_HANG_AFTER * 2 / 3;
+    for (unsigned i = 0; i < 3; i++) {
+        wal_buffer_put_note(n.node->wal, 0, 1, i + 1);
+        cr_assert_neq(wal_thread_rotate(writer, &lacks), 0);
+    }
+    cr_assert(wal_thread_sync(writer));
+    cr_expect_not(has_refused);
+    sync_time = 2 * WAL_HANG_AFTER;
+    wal_buffer_put_note(n.node->wal, 0, 1, 4);
+    cr_assert(wal_thread_sync(writer));
+    cr_expect(has_refused, "one long sync is a hang");
+    sync_time = 0;
     end();
 }
