@@ -184,6 +184,12 @@ wal_buffer_has_room(const struct wal_buffer *j, unsigned queue)
            buffer_goes_on(j);
 }
 
+bool
+wal_buffer_has_room_beyond(const struct wal_buffer *j, unsigned queue, size_t bytes)
+{
+    return queue_room(j, &j->queue[queue]) >= RESERVE + bytes;
+}
+
 /* Returns room for n bytes in the ring. If it is full, counts a missed entry and returns NULL. */
 static inline char *
 queue_begin(const struct wal_buffer *j, struct wal_queue *l, size_t n)

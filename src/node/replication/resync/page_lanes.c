@@ -1,6 +1,7 @@
 #include "node/replication/resync/page_lanes.h"
 #include "node/peer/peers.h"
 #include "node/replication/resync/page_scan.h"
+#include "node/wal/wal_buffer.h"
 #include "store/store_flash.h"
 
 #include <stdlib.h>
@@ -30,6 +31,13 @@ struct page_lanes {
     struct lane lane[LANES];
 };
 
+static void
+pulls_add(struct worker *w, int count)
+{
+    w->pulls += (unsigned)count;
+    atomic_fetch_add(&w->node->pulls, (unsigned)count);
+}
+
 struct page_lanes *
 page_lanes_new(struct page_pull *lead)
 {
@@ -54,7 +62,9 @@ page_lanes_free(struct worker *w, struct page_lanes *all)
     for (unsigned i = 0; all != NULL && i < LANES; i++) {
         page_pull_cancel(w, &all->lane[i].pull);
     }
-    atomic_fetch_sub(&w->node->pulls, all != NULL ? all->flight : 0);
+    if (all != NULL) {
+        pulls_add(w, -(int)all->flight);
+    }
     free(all);
 }
 
@@ -66,6 +76,15 @@ page_lanes_await(const struct page_lanes *all, uint64_t id)
     return all != NULL && i < LANES && page_pull_awaits(&all->lane[i].pull, id);
 }
 
+/* Replies cannot wait for the disk.  The last value of a page can nearly double its size. */
+static bool
+log_has_room(const struct worker *w)
+{
+    size_t bytes = ((size_t)w->pulls + 1) * 2 * PAGE_SCAN_BYTES;
+
+    return w->node->wal == NULL || wal_buffer_has_room_beyond(w->node->wal, w->index, bytes);
+}
+
 /* Replies cannot wait for memory, so a node with flash asks only for what it has room for. */
 static bool
 window_has_room(const struct page_lanes *all, const struct worker *w)
@@ -75,6 +94,7 @@ window_has_room(const struct page_lanes *all, const struct worker *w)
 
     return all->flight == 0 ||
            (all->flight * each < FLIGHT_MAX && flow_window_has_room(&all->window) &&
+            log_has_room(w) &&
             of_node < SETTINGS_LIVE(w->node->settings->store.memory_limit) / FLIGHT_SHARE &&
             (!w->flash || store_room(w->node->store, 2 * (of_node + each)) != STORE_ROOM_NONE));
 }
@@ -94,7 +114,7 @@ pace_follow(struct worker *w, struct page_lanes *all, struct lane *sent)
     sent->expected = (uint32_t)(all->page_bytes < FLIGHT_MAX ? all->page_bytes : FLIGHT_MAX);
     all->window.flight += sent->expected;
     all->flight++;
-    atomic_fetch_add(&w->node->pulls, 1);
+    pulls_add(w, 1);
     lead->asked = w->now;
     lead->next = by_rate > by_cost ? by_rate : by_cost;
 }
@@ -140,7 +160,7 @@ reply_count(struct worker *w, struct page_lanes *all, const struct lane *a)
         all->window.flight -= a->expected;
     }
     all->flight--;
-    atomic_fetch_sub(&w->node->pulls, 1);
+    pulls_add(w, -1);
 }
 
 bool
