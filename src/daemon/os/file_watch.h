@@ -2,9 +2,9 @@
  * file_watch.h - checks the files of a running process each second, so that no event loop does.
  *
  * Each owner of a file adds a row to one table.  The rows of a file system share a thread,
- * mp-files, so a file system that hangs holds up no other.  Its inputs have a second thread, because
- * the files of such a row may be anywhere.  A check leaves to the owner's thread whatever must be
- * done there.
+ * mp-files, so a file system that hangs holds up no other.  Its inputs have a second thread,
+ * because the files of such a row may be anywhere.  A check leaves to the owner's thread whatever
+ * must be done there.
  *
  * Main thread, unless noted.  Tested in t/cluster/watched_files.py and t/scenarios/hung_disk.py.
  */

@@ -1,5 +1,6 @@
 #include "node/wal/wal_hang.h"
 
+#include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 
 static struct wal_hang hang;
