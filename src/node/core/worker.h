@@ -63,6 +63,7 @@ struct worker_wal_waits {
     bool             passed;    /* the rest of the current batch is admitted */
     struct wal_wait *now;       /* precedes the replies being written, or NULL */
     struct wal_wait *first, *last; /* fsync waits, in order */
+    size_t           expected;  /* bytes of replies in flight that will be logged and cannot wait */
 };
 
 /* Waits for claims, see claim_wait.h. */
@@ -147,7 +148,6 @@ struct worker {
     usec_t                paused;     /* the last pause that it has seen: heartbeat.h */
     struct held_reply    *held_unagreed; /* replies that wait for a lease or an epoch */
     struct worker_wal_waits wal_waits;
-    unsigned              pulls;      /* its part of node.pulls */
     struct stats_member  *member_waits; /* list: node/stats/stats_member.c */
     struct blocked_queues queues;     /* of blocked and woken clients */
     uint64_t              wakes;      /* other workers that the driver is to wake: claim_wait.h */

@@ -187,7 +187,16 @@ wal_buffer_has_room(const struct wal_buffer *j, unsigned queue)
 bool
 wal_buffer_has_room_beyond(const struct wal_buffer *j, unsigned queue, size_t bytes)
 {
-    return queue_room(j, &j->queue[queue]) >= RESERVE + bytes;
+    size_t most = wal_buffer_expected_max(j);
+
+    return queue_room(j, &j->queue[queue]) >= RESERVE + (bytes < most ? bytes : most) ||
+           buffer_goes_on(j);
+}
+
+size_t
+wal_buffer_expected_max(const struct wal_buffer *j)
+{
+    return j->config.queue_bytes / 2;
 }
 
 /* Returns room for n bytes in the ring. If it is full, counts a missed entry and returns NULL. */

@@ -52,8 +52,10 @@ void wal_buffer_free(struct wal_buffer *j, struct store_ctx *ctx);
 /* True if there is room for the changes of one command, or one frame from another node. Always
  * true with WAL_BUFFER_GOES_ON. */
 bool wal_buffer_has_room(const struct wal_buffer *j, unsigned queue);
-/* True if so many bytes of copied entries fit besides those changes. */
+/* True if so many bytes of copied entries fit besides those changes. It counts
+ * wal_buffer_expected_max() at most, so an empty buffer always has room. */
 bool wal_buffer_has_room_beyond(const struct wal_buffer *j, unsigned queue, size_t bytes);
+size_t wal_buffer_expected_max(const struct wal_buffer *j);
 /* Logs a record. The key must be locked. Copies the value, or takes its own pin. */
 void wal_buffer_put(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
                     const struct store_record *record);

@@ -28,9 +28,16 @@ bool
 wal_wait_has_room(const struct worker *w)
 {
     const struct wal_buffer *j = w->node->wal;
+    size_t expected = w->wal_waits.expected;
+
+    if (!j) {
+        return true;
+    }
+    bool has_room = wal_buffer_has_room(j, w->index) &&
+                    (expected == 0 || wal_buffer_has_room_beyond(j, w->index, expected));
 
     /* In read-only mode, writes fail at once instead of waiting. */
-    return !j || wal_buffer_has_room(j, w->index) || wal_buffer_is_read_only(j);
+    return has_room || wal_buffer_is_read_only(j);
 }
 
 /* -- replies that wait for fsync --------------------------------------------------------------- */

@@ -12,6 +12,7 @@
 #define FLIGHT_SHARE 32u
 #define CATCH_UP     (2 * USEC_PER_MSEC) /* timers are this late, so requests come in bursts */
 #define COST_MAX     (10 * USEC_PER_MSEC)
+#define LOG_BYTES    ((size_t)2 * PAGE_SCAN_BYTES) /* of a page: its last value may double it */
 
 enum lane_state { LANE_UNUSED, LANE_RUNS, LANE_ENDED };
 
@@ -32,10 +33,17 @@ struct page_lanes {
 };
 
 static void
-pulls_add(struct worker *w, int count)
+pull_begin(struct worker *w)
 {
-    w->pulls += (unsigned)count;
-    atomic_fetch_add(&w->node->pulls, (unsigned)count);
+    w->wal_waits.expected += LOG_BYTES;
+    atomic_fetch_add(&w->node->pulls, 1);
+}
+
+static void
+pulls_end(struct worker *w, unsigned count)
+{
+    w->wal_waits.expected -= count * LOG_BYTES;
+    atomic_fetch_sub(&w->node->pulls, count);
 }
 
 struct page_lanes *
@@ -62,9 +70,7 @@ page_lanes_free(struct worker *w, struct page_lanes *all)
     for (unsigned i = 0; all != NULL && i < LANES; i++) {
         page_pull_cancel(w, &all->lane[i].pull);
     }
-    if (all != NULL) {
-        pulls_add(w, -(int)all->flight);
-    }
+    pulls_end(w, all != NULL ? all->flight : 0);
     free(all);
 }
 
@@ -76,13 +82,15 @@ page_lanes_await(const struct page_lanes *all, uint64_t id)
     return all != NULL && i < LANES && page_pull_awaits(&all->lane[i].pull, id);
 }
 
-/* Replies cannot wait for the disk.  The last value of a page can nearly double its size. */
+/* Replies cannot wait for the disk. */
 static bool
 log_has_room(const struct worker *w)
 {
-    size_t bytes = ((size_t)w->pulls + 1) * 2 * PAGE_SCAN_BYTES;
+    const struct wal_buffer *j = w->node->wal;
+    size_t bytes = w->wal_waits.expected + LOG_BYTES;
 
-    return w->node->wal == NULL || wal_buffer_has_room_beyond(w->node->wal, w->index, bytes);
+    return j == NULL ||
+           (bytes <= wal_buffer_expected_max(j) && wal_buffer_has_room_beyond(j, w->index, bytes));
 }
 
 /* Replies cannot wait for memory, so a node with flash asks only for what it has room for. */
@@ -114,7 +122,7 @@ pace_follow(struct worker *w, struct page_lanes *all, struct lane *sent)
     sent->expected = (uint32_t)(all->page_bytes < FLIGHT_MAX ? all->page_bytes : FLIGHT_MAX);
     all->window.flight += sent->expected;
     all->flight++;
-    pulls_add(w, 1);
+    pull_begin(w);
     lead->asked = w->now;
     lead->next = by_rate > by_cost ? by_rate : by_cost;
 }
@@ -160,7 +168,7 @@ reply_count(struct worker *w, struct page_lanes *all, const struct lane *a)
         all->window.flight -= a->expected;
     }
     all->flight--;
-    pulls_add(w, -1);
+    pulls_end(w, 1);
 }
 
 bool

@@ -8,8 +8,8 @@
  * Requests are spread over time. They keep to resync_rate, and leave the workers on both sides
  * half of their time. So a fast link needs few lanes. At most 2 MiB are in flight on one link,
  * and 1/32 of the node's memory on all of them. Fewer are if they queue up (flow_window.h), down to
- * one page. So a resync gives way to clients, and still ends. The pages must also fit the buffer of
- * the write-ahead log.
+ * one page. So a resync gives way to clients, and still ends. The pages must also fit half the
+ * buffer of the write-ahead log, and other writes leave them that room.
  *
  * All calls: the worker's thread. Tested in t/unit/node/replication/resync/page_scan.c and
  * t/unit/node/replication/resync/page_lanes.c.

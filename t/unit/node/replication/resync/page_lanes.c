@@ -1,6 +1,7 @@
 /* Tests the lanes of a node with a write-ahead log. Node 0 has all keys, and node 1 joins. */
 #include "mesh.h"
 #include "node/wal/wal_buffer.h"
+#include "node/wal/wal_wait.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 
@@ -24,14 +25,21 @@ keys_store(void)
     drive_fini(&client);
 }
 
-/* All replies to the requests of 40 ms arrive at once. */
+/* All replies to the requests of 40 ms arrive at once. Before that, the changes of clients take
+ * up to so many bytes of the log buffer. */
 static void
-round_trip(void)
+round_trip(uint64_t bytes)
 {
+    struct wal_buffer *log = m.node[1].node->wal;
+
     m.mute[1][0] = true;
     for (unsigned ms = 0; ms < 40; ms++) {
         mesh_wait(&m, USEC_PER_MSEC);
         mesh_pump(&m);
+    }
+    for (uint64_t from = wal_buffer_position(log, 0);
+         wal_buffer_position(log, 0) - from < bytes && wal_wait_has_room(m.node[1].worker);) {
+        wal_buffer_put_flush(log, 0);
     }
     m.mute[1][0] = false;
     mesh_pump(&m);
@@ -39,7 +47,7 @@ round_trip(void)
 
 /* The disk pauses until the log buffer is full. used: its bytes before the first page. */
 static void
-resync_with_a_pause(uint64_t used)
+resync_with_a_pause(uint64_t used, uint64_t of_clients)
 {
     mesh_init_log(&m, 2, (const char *[]){ "memory_limit=64m", NULL }, false);
     m.replicas = 2;
@@ -55,10 +63,10 @@ resync_with_a_pause(uint64_t used)
     }
     for (unsigned trip = 0; wal_buffer_has_room(log, 0); trip++) {
         cr_assert_lt(trip, 200, "the keys fill the buffer");
-        round_trip();
+        round_trip(trip < 2 ? 0 : of_clients);
     }
     for (unsigned trip = 0; trip < 200 && m.node[1].worker->copied == 0; trip++) {
-        round_trip();
+        round_trip(0);
         mesh_sync(&m, 1);
     }
     cr_expect_eq(wal_buffer_take_missed(log), 0);
@@ -70,6 +78,11 @@ resync_with_a_pause(uint64_t used)
 Test(page_lanes, pages_in_flight_fit_the_log_buffer)
 {
     for (uint64_t used = 0; used <= 2 << 20; used += 1 << 20) {
-        resync_with_a_pause(used);
+        resync_with_a_pause(used, 0);
     }
+}
+
+Test(page_lanes, clients_leave_room_for_the_pages_in_flight)
+{
+    resync_with_a_pause(0, UINT64_MAX);
 }
