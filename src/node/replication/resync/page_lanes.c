@@ -84,7 +84,7 @@ page_lanes_await(const struct page_lanes *all, uint64_t id)
 
 /* Replies cannot wait for the disk. */
 static bool
-log_has_room(const struct worker *w)
+pages_fit_the_log(const struct worker *w)
 {
     const struct wal_buffer *j = w->node->wal;
     size_t bytes = w->wal_waits.expected + LOG_BYTES;
@@ -102,7 +102,7 @@ window_has_room(const struct page_lanes *all, const struct worker *w)
 
     return all->flight == 0 ||
            (all->flight * each < FLIGHT_MAX && flow_window_has_room(&all->window) &&
-            log_has_room(w) &&
+            pages_fit_the_log(w) &&
             of_node < SETTINGS_LIVE(w->node->settings->store.memory_limit) / FLIGHT_SHARE &&
             (!w->flash || store_room(w->node->store, 2 * (of_node + each)) != STORE_ROOM_NONE));
 }
