@@ -227,6 +227,8 @@ if __name__ == "__main__":
         tap.skip_all("a FUSE mount needs root, /dev/fuse and bindfs")
     if not os.environ.get("HAS_OWN_MOUNTS"):
         os.environ["HAS_OWN_MOUNTS"] = "yes"
+        # The leak check at exit suspends all threads, and waits for one that hangs in FUSE.
+        os.environ["LSAN_OPTIONS"] = "detect_leaks=0"
         os.execvp("unshare", ["unshare", "--mount", sys.executable, *sys.argv])
     tap.run([node_serves_from_memory_and_recovers, readonly_refuses_writes_until_the_disk_answers,
              hang_under_light_load_is_a_finding_and_leaves_no_gap, stop_ends_the_node,
