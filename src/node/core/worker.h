@@ -63,6 +63,7 @@ struct worker_wal_waits {
     bool             passed;    /* the rest of the current batch is admitted */
     struct wal_wait *now;       /* precedes the replies being written, or NULL */
     struct wal_wait *first, *last; /* fsync waits, in order */
+    size_t           expected;  /* bytes of replies in flight that will be logged and cannot wait */
 };
 
 /* Waits for claims, see claim_wait.h. */

@@ -1,6 +1,7 @@
 #include "node/replication/resync/page_lanes.h"
 #include "node/peer/peers.h"
 #include "node/replication/resync/page_scan.h"
+#include "node/wal/wal_buffer.h"
 #include "store/store_flash.h"
 
 #include <stdlib.h>
@@ -11,6 +12,7 @@
 #define FLIGHT_SHARE 32u
 #define CATCH_UP     (2 * USEC_PER_MSEC) /* timers are this late, so requests come in bursts */
 #define COST_MAX     (10 * USEC_PER_MSEC)
+#define LOG_BYTES    ((size_t)2 * PAGE_SCAN_BYTES) /* of a page: its last value may double it */
 
 enum lane_state { LANE_UNUSED, LANE_RUNS, LANE_ENDED };
 
@@ -29,6 +31,20 @@ struct page_lanes {
     bool is_ending;            /* a lane has ended, so an unused one would get nothing */
     struct lane lane[LANES];
 };
+
+static void
+pull_begin(struct worker *w)
+{
+    w->wal_waits.expected += LOG_BYTES;
+    atomic_fetch_add(&w->node->pulls, 1);
+}
+
+static void
+pulls_end(struct worker *w, unsigned count)
+{
+    w->wal_waits.expected -= count * LOG_BYTES;
+    atomic_fetch_sub(&w->node->pulls, count);
+}
 
 struct page_lanes *
 page_lanes_new(struct page_pull *lead)
@@ -54,7 +70,7 @@ page_lanes_free(struct worker *w, struct page_lanes *all)
     for (unsigned i = 0; all != NULL && i < LANES; i++) {
         page_pull_cancel(w, &all->lane[i].pull);
     }
-    atomic_fetch_sub(&w->node->pulls, all != NULL ? all->flight : 0);
+    pulls_end(w, all != NULL ? all->flight : 0);
     free(all);
 }
 
@@ -66,6 +82,17 @@ page_lanes_await(const struct page_lanes *all, uint64_t id)
     return all != NULL && i < LANES && page_pull_awaits(&all->lane[i].pull, id);
 }
 
+/* Replies cannot wait for the disk. */
+static bool
+pages_fit_the_log(const struct worker *w)
+{
+    const struct wal_buffer *j = w->node->wal;
+    size_t bytes = w->wal_waits.expected + LOG_BYTES;
+
+    return j == NULL ||
+           (bytes <= wal_buffer_expected_max(j) && wal_buffer_has_room_beyond(j, w->index, bytes));
+}
+
 /* Replies cannot wait for memory, so a node with flash asks only for what it has room for. */
 static bool
 window_has_room(const struct page_lanes *all, const struct worker *w)
@@ -75,6 +102,7 @@ window_has_room(const struct page_lanes *all, const struct worker *w)
 
     return all->flight == 0 ||
            (all->flight * each < FLIGHT_MAX && flow_window_has_room(&all->window) &&
+            pages_fit_the_log(w) &&
             of_node < SETTINGS_LIVE(w->node->settings->store.memory_limit) / FLIGHT_SHARE &&
             (!w->flash || store_room(w->node->store, 2 * (of_node + each)) != STORE_ROOM_NONE));
 }
@@ -94,7 +122,7 @@ pace_follow(struct worker *w, struct page_lanes *all, struct lane *sent)
     sent->expected = (uint32_t)(all->page_bytes < FLIGHT_MAX ? all->page_bytes : FLIGHT_MAX);
     all->window.flight += sent->expected;
     all->flight++;
-    atomic_fetch_add(&w->node->pulls, 1);
+    pull_begin(w);
     lead->asked = w->now;
     lead->next = by_rate > by_cost ? by_rate : by_cost;
 }
@@ -140,7 +168,7 @@ reply_count(struct worker *w, struct page_lanes *all, const struct lane *a)
         all->window.flight -= a->expected;
     }
     all->flight--;
-    atomic_fetch_sub(&w->node->pulls, 1);
+    pulls_end(w, 1);
 }
 
 bool
