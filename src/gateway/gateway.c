@@ -321,7 +321,10 @@ state_is_related(const struct gateway *g, const struct gateway_state *s)
             return true;
         }
     }
-    return g->identity != 0 && s->header.identity == g->identity;
+    /* States from data links have no identity, so the last one may be of an earlier cluster. */
+    return (g->identity != 0 && s->header.identity == g->identity) ||
+           (g->state.ring.generation != 0 && s->ring.generation != 0 &&
+            s->ring.cluster == g->state.ring.cluster);
 }
 
 /* True if the sender's ring is from before its own failover. It may have the new epoch already. */

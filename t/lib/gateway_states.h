@@ -16,8 +16,9 @@ struct states_spec {
     unsigned out;  /* likewise: its keys have failed over */
     unsigned left; /* likewise: it has stopped in order */
     uint64_t epoch;
-    uint64_t run;  /* another value makes another cluster at the same addresses */
-    uint32_t keys; /* digest of the key ring */
+    uint64_t run;       /* another value makes another cluster at the same addresses */
+    bool has_restarted; /* ... or else another run of the same one */
+    uint32_t keys;      /* digest of the key ring */
 };
 
 static inline node_id
@@ -74,7 +75,7 @@ states_view(struct states_spec spec)
     assert(v);
     v->quorum.ring = (struct vote_ring){ .generation = 1,
                                          .epoch = spec.epoch,
-                                         .cluster = 1,
+                                         .cluster = 1 + (spec.has_restarted ? 0 : spec.run),
                                          .digest = v->ring_digest,
                                          .voter_count = 1 };
     v->quorum.ring.voter[0].id = states_id(0);

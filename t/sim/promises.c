@@ -166,6 +166,8 @@ kinds_run(struct totals *sum)
         { FAILURE_SWITCH_PAUSES, 8100817, "a probe is under way when the switch pauses" },
         { FAILURES, 9102869, "a node crashes just after a pause of the switch" },
         { FAILURES, 9302381, "locks follow a pause of the switch" },
+        { FAILURES, 9460404, "a node takes over from one that gossip still shows as starting" },
+        { FAILURES, 9461092, "a node that is cut off retries a held command on itself" },
     };
 
     family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURE_DEVICE_DRAIN, sum);

@@ -108,9 +108,12 @@ joins_beside(const struct membership *c, const struct member_info *m)
 static bool
 must_confirm(const struct membership *c, bool was_away, const struct swim_member *m)
 {
-    /* After an outage, a node that still seems to be starting may have begun to serve as well. */
-    return m->state < MEMBER_DEAD &&
-           (m->info->phase != PHASE_JOINING || (c->start->told_at != 0 && was_away)) &&
+    const struct ring_entry *op = membership_entry(c, m->info->id);
+    /* Gossip may lag behind the ring. After an outage, it may serve by its saved entry as well. */
+    bool has_entered = m->info->phase != PHASE_JOINING || (op && op->run == m->info->nonce) ||
+                       (c->start->told_at != 0 && was_away);
+
+    return m->state < MEMBER_DEAD && has_entered &&
            m->info->phase != PHASE_LEFT && !joins_beside(c, m->info);
 }
 

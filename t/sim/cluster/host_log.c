@@ -256,7 +256,7 @@ log_unwatch(struct host_log *l)
         l->is_watched = false;
     }
     file_watch_finish(l->files);
-    file_watch_free(l->files);
+    sim_need(file_watch_free(l->files));
 }
 
 static void

@@ -195,6 +195,14 @@ Test(gateway, node_that_suspects_most_others_is_a_minority)
     view_free(v);
 }
 
+Test(gateway, its_own_cluster_counts_from_any_node_after_a_restart_of_all)
+{
+    push((struct states_spec){ .epoch = 1 });
+    pull((struct states_spec){ .epoch = 1 });
+    pull((struct states_spec){ .from = 2, .epoch = 2, .run = 1, .has_restarted = true });
+    cr_expect_eq(out.answer, GATEWAY_ANSWER_RING);
+}
+
 Test(gateway, another_cluster_counts_only_from_a_seed)
 {
     pull((struct states_spec){ .epoch = 5 });
