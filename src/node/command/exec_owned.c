@@ -1,7 +1,6 @@
 #include "node/command/exec_owned.h"
 #include "node/command/execute.h"
 #include "node/flash/flash_admit.h"
-#include "node/peer/network_pause.h"
 #include "node/replication/replica_wait.h"
 #include "node/replication/request_dedup.h"
 #include "node/replication/resync/ownership.h"
@@ -80,9 +79,6 @@ owned_check(struct exec_ctx *x, const struct command *c, const struct exec_origi
 
     if (w->view && !replica_wait_begin(x, c)) {
         r->code = replica_wait_no_quorum(x, c);
-        if (c->quiet && !op_has(c->op, CMD_READ) && network_pause_is_overdue(w->peers)) {
-            metric_add(&w->metrics, M_FORWARD_DROPPED, 1);
-        }
         if (r->code == RPL_NO_QUORUM && is_unsure) {
             r->code = RPL_PEER_TIMEOUT; /* another primary may have executed it */
         }

@@ -190,7 +190,9 @@ quorum_is_pending(const struct worker *w, const struct command *c)
 struct quorum_write
 quorum_write_begin(const struct worker *w)
 {
-    return (struct quorum_write){ .at = w->now, .lease_until = lease_until(w), .doubts = w->view->quorum.doubts };
+    return (struct quorum_write){
+        .at = w->now, .lease_until = lease_until(w), .doubts = w->view->quorum.doubts
+    };
 }
 
 enum quorum_verdict

@@ -62,6 +62,9 @@ replica_wait_no_quorum(const struct exec_ctx *x, const struct command *c)
 {
     uint64_t version, number;
 
+    if (c->quiet && !op_has(c->op, CMD_READ) && network_pause_is_overdue(x->worker->peers)) {
+        metric_add(&x->worker->metrics, M_FORWARD_DROPPED, 1);
+    }
     return x->request != 0 && op_kind(c->op) != KIND_RETRIEVE &&
                    request_dedup_find(x->worker->node->requests, x->request, &version, &number)
                ? RPL_NOT_COPIED /* its first attempt was executed */
