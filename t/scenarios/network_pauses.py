@@ -119,6 +119,21 @@ def switch_pauses_while_the_gateway_hears_nodes() -> None:
             outlasts(network, c, gateway, [0, 1, 2], 3, near)
 
 
+def lock_of_a_client_that_has_given_up_is_not_taken() -> None:
+    """Each client closes after a second, before or after the links have been given up."""
+    with site() as (network, c, gateway):
+        drop(network, [GATEWAY])
+        locks = [b"lock:%d" % i for i in range(4)]
+        for lock in locks:
+            with gateway.conn() as conn:
+                conn.send(b"add %s 0 0 1\r\n1\r\n" % lock)
+                time.sleep(1)  # these sleeps are the pause
+        network.heal()
+        rows = records(b"row", 100)
+        poll(lambda: write(gateway, rows) == rows)
+        tap.is_(read(gateway, dict.fromkeys(locks)), dict.fromkeys(locks), "no lock is held")
+
+
 def long_outage_is_a_finding() -> None:
     with site() as (network, c, gateway), gateway.conn() as conn:
         drop(network, [GATEWAY])
@@ -132,4 +147,4 @@ def long_outage_is_a_finding() -> None:
 if __name__ == "__main__":
     program_exists()
     tap.run([gateway_pauses, switch_pauses, switch_pauses_while_the_gateway_hears_nodes,
-             long_outage_is_a_finding])
+             lock_of_a_client_that_has_given_up_is_not_taken, long_outage_is_a_finding])

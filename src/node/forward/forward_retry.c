@@ -18,6 +18,7 @@
 #include <assert.h>
 
 #define LOOK_EVERY (5 * USEC_PER_MSEC)
+#define GIVES_UP (500 * USEC_PER_MSEC) /* a client that only shuts down its side does so sooner */
 
 /* True if the request can be retried: no reply has started, and it would not run twice. */
 static bool
@@ -97,6 +98,53 @@ forward_retry_link(struct link *l, usec_t now)
             r->is_unsure = r->is_unsure || may_be_sent;
             r->deadline = overload_renew(r);
             forward_retry_start(r, now);
+        }
+    }
+}
+
+/* True if the request has waited for long, and only takes locks or reads. */
+static bool
+request_is_held_lock(const struct request *r, usec_t now)
+{
+    struct frame_iter_walk k;
+    bool locks = false;
+
+    if (r->kind != REQUEST_COMMANDS || r->block == NULL || r->has_no_id ||
+        now - r->asked < GIVES_UP) {
+        return false;
+    }
+    frame_iter_walk(&k, r);
+    for (unsigned i = 0; i < r->count; i++) {
+        frame_iter_next(&k);
+        if (r->slot[i] != NULL && !overload_may_refuse(&k.c)) {
+            return false;
+        }
+        locks |= r->slot[i] != NULL && near_track_is_lock(&k.c);
+    }
+    return locks;
+}
+
+void
+forward_retry_abandon(struct client *client)
+{
+    struct peers *p = client->worker->peers;
+    usec_t now = client->worker->now;
+
+    for (struct deferred *d = client->deferred; p && network_pause_lasts(p) && d; d = d->next) {
+        struct request *r = (struct request *)d;
+
+        if (d->reason != DEFERRED_FORWARD || !request_is_held_lock(r, now)) {
+            continue;
+        }
+        r->has_no_id = true; /* the end of the connection fails it */
+        if (r->link != NULL && r->link->state != LINK_UP) {
+            forward_retry_link(r->link, now);
+            forward_retry_abandon(client); /* that has changed the list */
+            return;
+        }
+        if (r->link != NULL) {
+            r->link->is_bad = true;
+            peers_wake_by(p, now);
         }
     }
 }

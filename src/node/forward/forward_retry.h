@@ -10,6 +10,7 @@
 #pragma once
 #include "node/peer/link.h"
 
+struct client;
 struct peers;
 
 /* Returns the wait after a NOT_OWNER that follows so many others: none, 1 ms four times,
@@ -29,6 +30,9 @@ void forward_retry_add_value(struct link *l, struct item *item);
 void forward_retry_start(struct request *r, usec_t at);
 /* Schedules retries of all requests in flight on the link. */
 void forward_retry_link(struct link *l, usec_t now);
+/* The client has closed. In a pause of the network, gives up its held commands that take locks:
+ * nothing would release those. Resets their connections, so that TCP does not deliver them. */
+void forward_retry_abandon(struct client *client);
 /* Sends the retries that are possible now, and fails those past their deadline. */
 void forward_retry_step(struct peers *p, usec_t now);
 /* Frees all pending retries. No client may be waiting for them. */

@@ -29,8 +29,8 @@ transaction_has_add(const struct command *c)
 }
 
 /* True if the command can take a lock. */
-static bool
-is_lock(const struct command *c)
+bool
+near_track_is_lock(const struct command *c)
 {
     if (c->op == OP_META_SET) {
         return c->meta.mode == 'E' || command_has_flag(c, 'C');
@@ -46,7 +46,8 @@ is_near_write(const struct peers *p, const struct command *c)
     uint64_t changing = META_BIT('N') | META_BIT('T') | META_BIT('R');
     bool writes = c->op == OP_META_GET ? (c->meta.has & changing) != 0 : op_has(c->op, CMD_WRITE);
 
-    return writes && op_has(c->op, CMD_KEY) && (is_lock(c) || near_track_pool(p, c->key)->near > 0);
+    return writes && op_has(c->op, CMD_KEY) &&
+           (near_track_is_lock(c) || near_track_pool(p, c->key)->near > 0);
 }
 
 static void
@@ -62,7 +63,7 @@ lock_note(struct client *d, const struct command *c, struct slice reply)
 {
     const struct worker *w = d->worker;
 
-    if (!is_lock(c)) {
+    if (!near_track_is_lock(c)) {
         return;
     }
     d->is_locking = false;
@@ -141,7 +142,7 @@ near_track_sent(struct request *r, const struct command *c)
 {
     if (is_near_write(r->peers, c)) {
         near_table_begin_write(table_of(r->peers), near_table_stripe(c->hash));
-        r->deferred.client->is_locking |= is_lock(c);
+        r->deferred.client->is_locking |= near_track_is_lock(c);
     } else if (!peer_has_ticket(c)) {
         return;
     }

@@ -57,3 +57,5 @@ near_track_end(struct request *r)
         near_track_give_up(r);
     }
 }
+/* True for a command with which a client can take a lock. */
+bool near_track_is_lock(const struct command *c);

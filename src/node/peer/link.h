@@ -99,7 +99,7 @@ struct request {
             uint8_t         renewals;    /* of its deadline */
             uint8_t         turned_away; /* NOT_OWNER replies so far */
             bool            is_hearsay;  /* follows a redirect: the receiver checks ownership */
-            bool            has_no_id;   /* its receiver would execute a retry again */
+            bool            has_no_id;   /* a retry would run again, or for no client */
             bool            is_unsure;   /* an earlier attempt may have been executed */
             bool            is_kept;     /* at the last overload_renew() */
             uint16_t        join_index;  /* COALESCED: which reply it shares */

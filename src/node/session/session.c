@@ -9,6 +9,7 @@
 #include "node/core/upload.h"
 #include "node/flash/flash_admit.h"
 #include "node/flash/flash_read.h"
+#include "node/forward/forward_retry.h"
 #include "node/forward/peer_server.h"
 #include "node/peer/peers.h"
 #include "node/session/dispatch.h"
@@ -593,6 +594,7 @@ session_rx_end(struct session *s)
     if (s->client_state.serve) {
         bulkq_pull_all(s->client_state.bulk);
     }
+    forward_retry_abandon(&s->client_state);
 }
 
 bool
@@ -610,6 +612,7 @@ session_survives_reset(struct session *s)
         fair_queue_note_close(d, true);
     }
     d->is_gone = true;
+    forward_retry_abandon(d);
     while (session_tx(s, &next, 1) > 0) {
         session_tx_done(s, next.iov_len);
     }
