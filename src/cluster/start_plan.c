@@ -93,7 +93,7 @@ peers_judge(const struct start_question *q, struct start_answer *a)
     }
     if ((most_are_silent && t->unheard > 0) || (peers->behind > 0 && t->lacks_live) ||
         (peers->offering > 0 && q->stage == START_ENTERED) ||
-        (peers->absent > 0 && (q->has_crashed || is_within(a, q->waited, START_HIDES)))) {
+        (peers->absent > 0 && is_within(a, q->waited, START_HIDES))) {
         return START_HIDDEN;
     }
     return most_are_silent ? START_IF_CONFIRMED : START_TO_VERIFY;

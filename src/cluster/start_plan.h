@@ -10,8 +10,7 @@
  * - A node that was alone, or has the files of another cluster, removes no record of the cluster.
  *
  * A minority that has served on its own cannot be told from one that was down. Its writes are
- * those of a split. So a majority gives them up when that node is gone, or START_HIDES after a
- * common stop.
+ * those of a split, so a majority waits for them only for START_HIDES.
  *
  * Pure. doc/architecture.md shows the rules as tables. Tested in t/unit/cluster/start_plan.c and by
  * t/sim/starts.

@@ -305,7 +305,8 @@ def scale_down_hands_over_each_pool_that_fits() -> None:
         c.expect(sessions, "no session misses")
 
 
-def node_that_served_on_alone_keeps_its_logouts_after_a_power_cut() -> None:
+def most_nodes_serve_their_sessions_again_after_a_power_cut() -> None:
+    """The third node has served on alone, which the other two cannot tell from its own crash."""
     with Machines(3, disks=True, replicas=3, write_level="all", fsync="always",
                   **DEFAULT_TIMERS) as c:
         c.synced()
@@ -320,11 +321,11 @@ def node_that_served_on_alone_keeps_its_logouts_after_a_power_cut() -> None:
         c.restart(0)
         c.restart(1)
         c.until(lambda: "stopped later" in c.node(0).ctl("status")[1], "they hide", 20)
-        c.until(lambda: c.stat("uptime") > 2 * 36, "both have run for more than 30 s", 60)
-        c.expect(ended, "no ended session is back")
+        c.expect(ended, "no ended session is served meanwhile")
+        c.until(lambda: read(c.node(0), kept) == kept, "the sessions are back", 60)
         c.restart(2)
         c.synced()
-        c.expect(ended | kept, "the other sessions return with the node")
+        c.expect(ended | kept, "its logouts return with the node")
 
 
 if __name__ == "__main__":
@@ -338,4 +339,4 @@ if __name__ == "__main__":
          status_names_the_absent_node_and_a_time_after_a_common_stop,
          status_names_all_absent_nodes_and_the_time_of_each_level,
          scale_down_hands_over_each_pool_that_fits,
-         node_that_served_on_alone_keeps_its_logouts_after_a_power_cut], sys.argv[1:])
+         most_nodes_serve_their_sessions_again_after_a_power_cut], sys.argv[1:])

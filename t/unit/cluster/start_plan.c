@@ -363,7 +363,7 @@ Test(start_plan, quorum_records_are_doubtful_only_if_most_replicas_are_away)
     worths_check(rows, sizeof rows / sizeof *rows, true);
 }
 
-Test(start_plan, node_that_has_crashed_never_outwaits_an_absent_one)
+Test(start_plan, node_that_has_crashed_never_outwaits_most_other_nodes)
 {
     static const struct worth_row rows[] = {
         { "both are replaced, and may return",
@@ -372,8 +372,8 @@ Test(start_plan, node_that_has_crashed_never_outwaits_an_absent_one)
           { { SERVES, LATE, .has_crashed = true },
             { { LAST(START_ABSENT), .is_replaced = true },
               { LAST(START_ABSENT), .is_replaced = true } } } },
-        { "even one may have served on",
-          "vHv",
+        { "one is absent, and was no majority",
+          "vvv",
           "vvv",
           { { SERVES, LATE, .has_crashed = true },
             { { LAST(START_ABSENT) }, { LAST(START_SERVING) } } } },
