@@ -243,8 +243,12 @@ def crash_report_reaches_the_log():
 def slow_command_is_logged():
     """What takes too long is logged with its key, whatever that is."""
     with Server("-t", "1", "--log-format=json", "--slow-log=100us") as s, s.conn() as c:
-        c.send((b"get " + HOSTILE + b"\r\n") * 2000)
-        c.exact(2000 * len(b"END\r\n"))
+        def is_logged():
+            c.send((b"get " + HOSTILE + b"\r\n") * 2000)
+            c.exact(2000 * len(b"END\r\n"))
+            return '"key"' in s.stderr()
+
+        wait_until(is_logged)
         s.stop()  # writes the rest of the log
         rows = [json.loads(line) for line in s.stderr().splitlines()]
     named = [row for row in rows if "key" in row]
