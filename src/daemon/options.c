@@ -4,6 +4,7 @@
 #include "base/lines.h"
 #include "base/log.h"
 #include "crypto/secret.h"
+#include "daemon/os/input_file.h"
 #include "daemon/os/machine_memory.h"
 #include "daemon/os/small_file.h"
 #include "daemon/pools_load.h"
@@ -170,7 +171,7 @@ static err_t
 options_file(struct settings *s, const char *path, struct err_detail *d)
 {
     const char *name = path != NULL ? path : OPTIONS_FILE;
-    int fd = open(name, O_RDONLY | O_CLOEXEC);
+    int fd = input_file_open(name, 0);
     char *text;
     size_t len = 0;
     err_t e;
@@ -203,7 +204,7 @@ options_reread(struct settings *s, const char *path, struct err_detail *d)
     struct stat st;
 
     /* A pipe would block, or read as an empty file. */
-    if (path != NULL && stat(path, &st) == 0 && !S_ISREG(st.st_mode) &&
+    if (path != NULL && input_file_stat(path, &st) == 0 && !S_ISREG(st.st_mode) &&
         strcmp(path, "/dev/null") != 0) {
         return err_set(d, ERR_INVALID, "%s is not a regular file", path);
     }

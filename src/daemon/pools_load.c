@@ -1,6 +1,7 @@
 #include "daemon/pools_load.h"
 #include "base/log.h"
 #include "crypto/secret.h"
+#include "daemon/os/input_file.h"
 #include "daemon/os/small_file.h"
 #include "node/auth/auth.h"
 #include "node/core/node.h"
@@ -52,7 +53,7 @@ name_is_known(void *arg, struct slice name)
 static err_t
 file_read(const char *path, char *room, size_t *ret_len, struct err_detail *d)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    int fd = input_file_open(path, O_NONBLOCK);
     struct stat st;
     err_t e;
 

@@ -8,6 +8,7 @@
 #include "daemon/cluster/gateway_io.h"
 #include "daemon/config_reload.h"
 #include "daemon/os/file_watch.h"
+#include "daemon/os/input_file.h"
 #include "daemon/os/startup_warnings.h"
 #include "daemon/os/watched_file.h"
 #include "daemon/peer/keyring_file.h"
@@ -156,18 +157,6 @@ group_set(const struct group *g)
     return g->id == GROUP_KEYS ? SET_KEYS : SET_OTHERS;
 }
 
-/* Returns true if a file has just changed. */
-static bool
-files_check(struct watched_file files[GROUP_FILES], int inotify)
-{
-    bool ret = false;
-
-    for (size_t i = 0; i < GROUP_FILES; i++) {
-        ret |= watched_file_check(&files[i], inotify);
-    }
-    return ret;
-}
-
 static void
 group_note_change(struct group *g)
 {
@@ -244,14 +233,14 @@ paths_follow(struct renewal *r)
 
     if (strcmp(path, r->users) != 0) {
         memcpy(r->users, path, sizeof r->users);
-        watched_file_init(r->groups[GROUP_USERS].files, r->users, r->inotify);
+        watched_file_follow(r->groups[GROUP_USERS].files, r->users);
         group_load(r, &r->groups[GROUP_USERS], false);
         group_load(r, &r->groups[GROUP_TLS], true); /* new contexts wipe passwords from buffers */
     }
     path = r->parts.node->settings->cluster.pools_file;
     if (strcmp(path, r->pools) != 0) {
         memcpy(r->pools, path, sizeof r->pools);
-        watched_file_init(r->groups[GROUP_POOLS].files, settings_said(r->pools), r->inotify);
+        watched_file_follow(r->groups[GROUP_POOLS].files, settings_said(r->pools));
         group_load(r, &r->groups[GROUP_POOLS], false);
     }
 }
@@ -280,11 +269,12 @@ group_load_changes(struct renewal *r, struct group *g)
     if (!group_is_due(g) || group_hold(g)) {
         return;
     }
-    if (files_check(g->files, r->inotify)) { /* a writer has begun since the last check */
-        group_note_change(g);
-    } else {
-        group_load(r, g, false);
+    for (size_t i = 0; i < GROUP_FILES; i++) {
+        if (watched_file_is_outdated(&g->files[i])) {
+            return; /* a writer has begun, which the next check finds */
+        }
     }
+    group_load(r, g, false);
 }
 
 static void
@@ -348,7 +338,7 @@ renewal_force(struct renewal *r)
 static bool
 group_check_locked(struct renewal *r, struct group *g, bool is_forced)
 {
-    bool may_load = is_forced || group_digest(g) != g->loaded;
+    bool may_load = is_forced || group_digest(g) != g->loaded, has_changed = false;
     struct watched_file before[GROUP_FILES], after[GROUP_FILES];
     char path[SETTINGS_TEXT_MAX];
 
@@ -358,10 +348,11 @@ group_check_locked(struct renewal *r, struct group *g, bool is_forced)
         after->path = memcpy(path, after->path, sizeof path);
     }
     (void)pthread_mutex_unlock(&r->lock);
-    bool has_changed = files_check(after, r->inotify);
-
-    for (size_t i = 0; may_load && i < GROUP_FILES; i++) {
-        watched_file_probe(&after[i]);
+    for (size_t i = 0; i < GROUP_FILES; i++) {
+        has_changed |= watched_file_check(&after[i], r->inotify);
+        if (may_load) {
+            watched_file_probe(&after[i]);
+        }
     }
     (void)pthread_mutex_lock(&r->lock);
     for (size_t i = 0; i < GROUP_FILES; i++) {
@@ -494,6 +485,7 @@ bool
 renewal_start(struct renewal *r, const struct renewal_parts *parts)
 {
     r->parts = *parts;
+    input_file_limit_waits();
     pools_load_warn(parts->node);
     metric_update(r); /* a key rotation may be unfinished */
     return set_watch(r, SET_KEYS) && set_watch(r, SET_OTHERS);

@@ -3,9 +3,9 @@
  *
  * Files that belong together, such as a certificate and its key, form a group.  The main thread
  * loads a group once its content is new, has stopped changing and looks complete
- * (os/watched_file.h).  It does so only right after os/file_watch.h has read the files, so it
- * keeps away from a file system that hangs.  A group that cannot be loaded is logged once, and
- * counts in the metric files_not_loaded.
+ * (os/watched_file.h).  It does so only right after os/file_watch.h has read the files, and gets
+ * their bytes from os/input_file.h.  A group that cannot be loaded is logged once, and counts in
+ * the metric files_not_loaded.
  *
  * Main thread.  Tested in t/system/renewal.py, t/scenarios/renewal_faults.py,
  * t/cluster/renewed_keys.py and t/scenarios/renewed_keys_faults.py.

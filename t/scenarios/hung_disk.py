@@ -17,6 +17,7 @@ from collections.abc import Iterator
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import certs  # noqa: E402
 import keyrings  # noqa: E402
 import sealed  # noqa: E402
 import tap  # noqa: E402
@@ -24,7 +25,7 @@ import tenants  # noqa: E402
 from cluster import Cluster, Node, poll, states  # noqa: E402
 from logins import login  # noqa: E402
 from machines import read, records, store  # noqa: E402
-from server import program_exists, wait_until  # noqa: E402
+from server import Conn, Server, program_exists, wait_until  # noqa: E402
 
 LARGE = b"v" * 50000
 
@@ -177,6 +178,33 @@ def sighup_leaves_the_node_answering_if_stat_is_cached() -> None:
             tap.ok(has_login(node, b"first"), "the users stay")
 
 
+def configuration_that_names_a_hanging_file_is_loaded_later() -> None:
+    with FileServer() as disk, tempfile.TemporaryDirectory() as folder:
+        users, config = pathlib.Path(folder) / "users", pathlib.Path(folder) / "magpie.conf"
+        users.write_text("first:pw\n")
+        (disk.path / "users").write_text("second:pw\n")
+        config.write_text(f"auth_file = {users}\n")
+        with Node(0, f"--config={config}") as node:
+            with disk.hangs():
+                config.write_text(f"auth_file = {disk.path}/users\n")
+                tap.ok(poll(lambda: "timed out" in node.stderr()), "the reload fails")
+                tap.ok(has_login(node, b"first"), "the node takes connections")
+            tap.ok(poll(lambda: has_login(node, b"second")), "it is repeated")
+
+
+def refresh_certs_fails_while_the_certificate_hangs() -> None:
+    ca = certs.Authority()
+    with FileServer() as disk:
+        issued = ca.issue("server")
+        both = shutil.copy(issued.both, disk.path)
+        with Server("-Z", "-t", "1", f"--tls-cert={both}") as server, \
+                Conn(issued.connect(server.port)) as conn:
+            with disk.hangs():
+                tap.ok(b"timed out" in conn.ask(b"refresh_certs\r\n"), "the command fails")
+                tap.is_(conn.set(b"key", b"value"), b"STORED\r\n", "the worker serves")
+            tap.ok(poll(lambda: conn.ask(b"refresh_certs\r\n") == b"OK\r\n"), "it works again")
+
+
 def stop_does_not_wait_for_an_input_that_hangs() -> None:
     """The configuration shares its file system with the data directory, which works."""
     with FileServer() as disk, tempfile.TemporaryDirectory() as folder:
@@ -234,6 +262,8 @@ if __name__ == "__main__":
              hang_under_light_load_is_a_finding_and_leaves_no_gap, stop_ends_the_node,
              cluster_node_answers_beside_its_files_of_keys_and_logins,
              sighup_leaves_the_node_answering_if_stat_is_cached,
+             configuration_that_names_a_hanging_file_is_loaded_later,
+             refresh_certs_fails_while_the_certificate_hangs,
              stop_does_not_wait_for_an_input_that_hangs,
              stop_gives_up_a_write_of_the_key_file_that_hangs,
              tenant_does_not_find_the_directory_in_a_finding])

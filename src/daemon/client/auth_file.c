@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "daemon/client/cyrus.h"
 #include "daemon/os/config_paths.h"
+#include "daemon/os/input_file.h"
 #include "daemon/os/small_file.h"
 #include "node/auth/auth.h"
 #include "node/auth/auth_lookup.h"
@@ -86,7 +87,7 @@ logins_read(const struct settings *s, struct auth *a, struct auth_loaded *ret, s
 {
     bool ours = s->auth.auth_file[0] != '\0';
     const char *name = auth_file_path(s);
-    int fd = open(name, O_RDONLY | O_CLOEXEC);
+    int fd = input_file_open(name, 0);
     struct err_detail why = { "" };
     char *text;
     size_t len = 0;

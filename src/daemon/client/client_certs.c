@@ -1,6 +1,7 @@
 #include "daemon/client/client_certs.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "daemon/os/input_file.h"
 #include "daemon/os/startup_warnings.h"
 #include "net/tls/ktls.h"
 #include "node/core/node.h"
@@ -64,6 +65,7 @@ contexts_make(const struct client_certs *owner, struct contexts *ret, struct err
         .key = settings_said(s->tls_key),
         .key_is_der = s->tls_key_format == SETTINGS_TLS_KEY_FORMAT_DER,
         .ca = settings_said(s->tls_ca),
+        .open = input_file_open,
         .ciphers = settings_said(s->tls_ciphers),
         .only_13 = s->tls_min_version == 3,
         .caches = s->tls_session_cache,
@@ -101,7 +103,7 @@ files_look(const struct settings_tls *s, struct stamp ret[FILES])
 
     memset(ret, 0, FILES * sizeof *ret);
     for (unsigned i = 0; i < FILES; i++) {
-        if (name[i][0] != '\0' && stat(name[i], &st) == 0) {
+        if (name[i][0] != '\0' && input_file_stat(name[i], &st) == 0) {
             ret[i] = (struct stamp){ st.st_dev, st.st_ino, st.st_ctim.tv_sec, st.st_ctim.tv_nsec };
         }
     }
@@ -164,6 +166,7 @@ certs_read(struct client_certs *c, enum read_if when, struct err_detail *d)
 static err_t
 certs_refresh(void *arg, struct err_detail *d)
 {
+    input_file_limit_waits(); /* a worker runs this */
     return certs_read(arg, READ_IF_CHANGED, d);
 }
 

@@ -1,5 +1,6 @@
 #include "daemon/os/watched_file.h"
 #include "base/hash.h"
+#include "daemon/os/input_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -75,7 +76,7 @@ watched_file_read_events(struct watched_file *files, size_t count, int inotify)
 static void
 content_read(struct watched_file *f)
 {
-    int fd = open(f->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    int fd = input_file_open(f->path, O_NONBLOCK);
     char bytes[CHUNK_BYTES];
     struct hash_stream hash;
     ssize_t len = 0;
@@ -111,7 +112,7 @@ watched_file_check(struct watched_file *f, int inotify)
 
     f->changes++;
     /* A folder that only root can enter hides the file; that is no change. */
-    if (f->path == NULL || (stat(f->path, &st) < 0 && errno == EACCES)) {
+    if (f->path == NULL || (input_file_stat(f->path, &st) < 0 && errno == EACCES)) {
         return false;
     }
     f->stamp = stamp_of(&st);
@@ -147,12 +148,27 @@ watched_file_init(struct watched_file *f, const char *path, int inotify)
     struct stat st;
 
     *f = (struct watched_file){ .changes = f->changes + 1 };
-    if (path != NULL && stat(path, &st) == 0 && S_ISREG(st.st_mode)) {
+    if (path != NULL && input_file_stat(path, &st) == 0 && S_ISREG(st.st_mode)) {
         f->path = path;
         (void)watched_file_check(f, inotify);
         watched_file_accept(f);
         f->is_fresh = false; /* it may be unreadable once privileges are dropped */
     }
+}
+
+void
+watched_file_follow(struct watched_file *f, const char *path)
+{
+    watched_file_init(f, path, -1);
+    f->is_fresh = true; /* the next check adds the watches */
+}
+
+bool
+watched_file_is_outdated(const struct watched_file *f)
+{
+    struct watched_file copy = *f;
+
+    return watched_file_check(&copy, -1);
 }
 
 const char *

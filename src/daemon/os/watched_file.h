@@ -4,7 +4,7 @@
  * Changes are found by stat(), which follows swapped symbolic links and works on every file system.
  * inotify only tells whether a writer still has the file open.
  *
- * Calls may block on the file system.  One thread at a time.
+ * Calls may block on the file system, unless they say otherwise.  One thread at a time.
  * Tested in t/system/renewal.py and t/scenarios/renewal_faults.py.
  */
 #pragma once
@@ -32,6 +32,10 @@ struct watched_file {
 /* Records the present content.  Watches nothing unless path is a regular file; NULL is allowed.
  * Stores path.  inotify is a nonblocking descriptor, or -1. */
 void watched_file_init(struct watched_file *f, const char *path, int inotify);
+/* The same for an event loop (input_file.h). */
+void watched_file_follow(struct watched_file *f, const char *path);
+/* Returns true if watched_file_check() would find a change.  Also for an event loop. */
+bool watched_file_is_outdated(const struct watched_file *f);
 /* Passes the pending events to all files that share the descriptor. */
 void watched_file_read_events(struct watched_file *files, size_t count, int inotify);
 /* Updates the digest.  Returns true if the file has changed since the last check. */

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "crypto/hmac.h"
 #include "crypto/secret.h"
+#include "daemon/os/input_file.h"
 #include "daemon/os/small_file.h"
 #include "daemon/os/thread.h"
 #include "daemon/peer/keyring_file_impl.h"
@@ -32,7 +33,7 @@
 static err_t
 file_read(const char *path, char text[FILE_MAX], size_t *ret_len, struct stat *ret)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int fd = input_file_open(path, 0);
     err_t e =
         fd >= 0 && fstat(fd, ret) == 0 ? small_file_read(fd, text, FILE_MAX, ret_len) : ERR_IO;
 

@@ -1,6 +1,7 @@
 #include "daemon/peer/peer_auth.h"
 #include "base/log.h"
 #include "crypto/hmac.h"
+#include "daemon/os/input_file.h"
 #include "daemon/peer/keyring_file.h"
 #include "settings/settings.h"
 
@@ -89,7 +90,7 @@ static err_t
 contexts_make(const struct peer_auth *t, bool has_keys, struct contexts *ret, struct err_detail *d)
 {
     const struct settings_cluster *s = t->settings;
-    struct tls_config config = { .only_13 = true, .fast_groups = true };
+    struct tls_config config = { .only_13 = true, .fast_groups = true, .open = input_file_open };
     struct contexts c = { NULL, NULL };
     err_t e;
 

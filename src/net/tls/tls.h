@@ -46,6 +46,7 @@ struct tls_config {
     bool            key_is_der;
     const char     *ca;         /* trusted CAs of any level, and revocation lists; NULL: a client
                                    uses the system's CAs, a server has none */
+    int           (*open)(const char *path, int flags); /* opens those files; NULL: fopen() */
     enum tls_verify verify;
     const char     *name;       /* DNS name or address that the peer's certificate must match */
     const char     *ciphers;    /* of TLS 1.2 */

@@ -1,3 +1,4 @@
+#include "net/tls/tls_files.h"
 #include "net/tls/tls_impl.h"
 
 #include <openssl/err.h>
@@ -156,13 +157,14 @@ skipped_note(struct cert_chain *notes, BIO *file, unsigned blocks)
     }
 }
 
-/* Takes the revocation lists of the CA file, and notes its other content.  False on an error. */
+/* Takes the CAs and revocation lists of the CA file, and notes the rest.  False on an error. */
 static bool
 authorities_read(struct tls_context *c, const struct tls_config *config)
 {
-    BIO *file = BIO_new_file(config->ca, "r");
+    BIO *file = tls_files_open(config, config->ca);
     const char *key = config->key != NULL ? config->key : config->cert;
-    bool ok = file != NULL && (c->crls = sk_X509_CRL_new_null()) != NULL;
+    bool ok = file != NULL && tls_files_trust(c->ssl, file, config->serves) &&
+              (c->crls = sk_X509_CRL_new_null()) != NULL;
     char *label, *head;
     unsigned char *bytes;
     unsigned blocks = 0;
@@ -213,15 +215,14 @@ static err_t
 context_show(SSL_CTX *ssl, const struct tls_config *config, struct err_detail *d)
 {
     const char *key = config->key != NULL ? config->key : config->cert;
-    int format = config->key != NULL && config->key_is_der ? SSL_FILETYPE_ASN1 : SSL_FILETYPE_PEM;
 
     if (config->cert == NULL) {
         return ERR_OK;
     }
-    if (SSL_CTX_use_certificate_chain_file(ssl, config->cert) != 1) {
+    if (!tls_files_use_chain(ssl, config)) {
         return context_complain(d, ERR_INVALID, "certificate", config->cert);
     }
-    if (SSL_CTX_use_PrivateKey_file(ssl, key, format) != 1 || SSL_CTX_check_private_key(ssl) != 1) {
+    if (!tls_files_use_key(ssl, config) || SSL_CTX_check_private_key(ssl) != 1) {
         return context_complain(d, ERR_INVALID,
                                 config->key != NULL
                                     ? "private key"
@@ -263,7 +264,7 @@ context_believe(struct tls_context *c, const struct tls_config *config, struct e
                    ? ERR_OK
                    : err_set(d, ERR_IO, "the system's certificates cannot be read");
     }
-    if (SSL_CTX_load_verify_file(ssl, config->ca) != 1 || !authorities_read(c, config) ||
+    if (!authorities_read(c, config) ||
         (c->cas = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ssl))) == NULL) {
         return context_complain(d, ERR_INVALID, "authorities", config->ca);
     }
@@ -275,9 +276,6 @@ context_believe(struct tls_context *c, const struct tls_config *config, struct e
     }
     ERR_clear_error();
     SSL_CTX_set_cert_verify_callback(ssl, chain_verify, c);
-    if (config->serves) {
-        SSL_CTX_set_client_CA_list(ssl, SSL_load_client_CA_file(config->ca));
-    }
     return ERR_OK;
 }
 
