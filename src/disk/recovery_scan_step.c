@@ -97,6 +97,12 @@ static void
 touch_give(const struct recovery_scan *r, struct record *touch, uint64_t hash,
            recovery_scan_fn *each, void *arg)
 {
+    /* The node has lacked the value when the touch came: wal_buffer_put_absence(). */
+    if (touch->version > 1 && tombstone_index_covers(&r->tombstones, hash, touch->version - 1,
+                                                     TOMBSTONE_INDEX_ALL_TOUCHES)) {
+        key_give(r, hash, touch->version, touch->touches,
+                 pools_digest_at_one(r->config.pools, touch->key));
+    }
     if (!r->config.gives_touches) {
         return;
     }
@@ -127,7 +133,7 @@ payload_give(const struct recovery_scan *r, enum file_kind kind, struct slice pa
         }
         if (e->is_note) {
             if (!e->removal.is_learned) {
-                key_give(r, e->hash, e->version, 0, e->removal.digest);
+                key_give(r, e->hash, e->version, e->removal.touches, e->removal.digest);
             }
             continue;
         }

@@ -142,7 +142,7 @@ shown_unfold(struct store_ctx *c, struct shown *one)
     r->pinned = unfolding_open(c, packed, UNFOLDING_WHOLE);
     if (r->pinned == NULL) {
         if (one->kind != STORE_UNVERIFIED || r->version > c->store->lone_until) {
-            tombstone_gc_note_record(c, store_hash(r->key), r);
+            tombstone_gc_note(c, store_hash(r->key), r);
         }
         (void)store_drop_foreign(c, r->key, store_hash(r->key), r->version);
         one->kind = 0;

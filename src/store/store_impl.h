@@ -70,7 +70,7 @@ struct event_ring {
 
 /* Evictions by one thread: evicted_log.c. */
 struct gone_list {
-    struct store_evicted *gone; /* NULL: not recording */
+    struct removal_note *gone; /* NULL: not recording */
     uint32_t count, cap;
 };
 
@@ -431,10 +431,8 @@ enum store_merged merge_decide(const struct store_txn *t, struct store_record *r
 void verify_set_marks(struct store_ctx *c, struct item *it, uint32_t marks);
 
 /* tombstone_gc.c */
-/* Notes a removed version, because older records may still arrive. Bucket locked. */
-void tombstone_gc_note(const struct store_txn *t, uint64_t version, bool deletion);
-/* The same for a record that is not stored. */
-void tombstone_gc_note_record(struct store_ctx *c, uint64_t hash, const struct store_record *r);
+/* Notes a state that is not stored, because earlier ones may still arrive. Bucket locked. */
+void tombstone_gc_note(struct store_ctx *c, uint64_t hash, const struct store_record *r);
 /* The same for a linked item that is about to leave the table. */
 void tombstone_gc_note_item(struct store_ctx *c, const struct item *it);
 /* Returns the note for that. */

@@ -135,9 +135,22 @@ void store_note_lost_removals(struct store *s, usec_t now);
 /* Removes the key's item or tombstone from this node if its version is at most newest. Leaves
  * no tombstone. Returns true if it removed one. */
 bool store_drop_foreign(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest);
-/* For a version that exists but could not be stored: removes the key's record unless it is
- * newer, and makes store_merge() reject older ones. */
-void store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version);
+
+/* Why a node gives up a state of a key: a version with the rank of its last touch. */
+enum store_drop_cause {
+    STORE_DROP_UNSTORED,   /* it could not be stored: the earlier states go */
+    STORE_DROP_DECLINED,   /* it is not worth its memory; only if the key has no record here */
+    STORE_DROP_ENDED,      /* it was stored, and its primary no longer has it */
+    STORE_DROP_HANDED_OFF, /* it was stored as unverified, and another node answers for it */
+};
+
+/*
+ * Drops the state of r, and no later one. Needs no value. Unless the state is handed off, the store
+ * notes it, so that store_merge() rejects the earlier ones. Returns false if nothing has changed.
+ * A worker calls record_drop() instead, which also writes the log.
+ */
+bool store_drop_record(struct store_ctx *c, const struct store_record *r,
+                       enum store_drop_cause cause);
 /*
  * Marks the key's item or tombstone as unverified if its version is at most newest; returns true if
  * so. After missed updates this saves transferring values that are still current. An unverified
@@ -162,20 +175,24 @@ bool store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t
 /* Makes the key's unverified value visible if it has that version.  Removes it instead if the store
  * knows for certain of a newer one. */
 void store_keep_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version);
-/* Removes the key's record if it is unverified and not newer than that version. */
-void store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version);
 /*
  * Judges another node's unverified record, which was current at record->as_of, without its value.
  * MISSING: it is to be merged.  OLDER: this store has it, or a newer one.  PURGED: a newer one may
  * have been lost.  REFUSED: it has expired or was flushed.  FUTURE: as for store_merge().
- * An expired record is noted as removed, so that it still outdates older values.
  */
 enum store_merged store_decide_handoff(struct store_ctx *c, const struct store_record *record);
 /* Returns a tombstone that replaces this version and no later one. It borrows the key. */
 struct store_record store_tombstone_over(const struct store_ctx *c, struct slice key,
                                          uint64_t version);
-/* Stores that tombstone as unverified, so that the node offers it to the key's primary. */
-void store_offer_tombstone(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version);
+enum store_bound {
+    STORE_THIS_STATE,      /* and all earlier ones */
+    STORE_EARLIER_VERSIONS /* the record itself stays, with any touch */
+};
+/* Returns a tombstone that replaces those states of the record. It borrows the key. */
+struct store_record store_tombstone_for(const struct store_ctx *c, const struct store_record *r,
+                                        enum store_bound bound);
+/* Stores a tombstone as unverified, so that the node offers it to the key's primary. */
+void store_offer_tombstone(struct store_ctx *c, struct store_record tombstone);
 /* True if this store has certainly removed a newer record of the key before record->as_of. The
  * sender of the record has then lost that write, or has never had it. */
 bool store_knows_newer(struct store *s, uint64_t hash, const struct store_record *record);
@@ -240,11 +257,9 @@ uint64_t store_key_count(const struct store *s);
 uint64_t store_page_bytes(struct store *s);
 /* Returns a clock that ticks 128 times while the whole memory is written once. Any thread. */
 uint32_t store_epoch_of_writes(const struct store *s);
-/* True if the store has no record of the key, and would evict an item of more worth for this one.
- * The record then counts as evicted. Needs only the length of the value. */
-bool store_decline(struct store_ctx *c, const struct store_record *record);
-/* The same, however much room there is. */
-bool store_do_without(struct store_ctx *c, const struct store_record *r);
+/* True if the store would evict an item of more worth for the record, if its key is absent. Needs
+ * only the length of the value. */
+bool store_lacks_room_for(struct store_ctx *c, const struct store_record *r);
 /* Changes the standing of the item with this key hash, if its version is at most newest. */
 void store_set_standing(struct store_ctx *c, uint64_t hash, uint64_t newest,
                         enum store_standing standing, unsigned frequency);
@@ -361,6 +376,9 @@ bool store_read_removals(struct store *s, uint64_t *cursor, struct store_removal
 /* Returns the note on the removal of that version of a key. Any thread. */
 struct removal_note store_key_note(const struct store *s, struct slice key, uint64_t hash,
                                    uint64_t version);
+/* The same for the record's state. */
+struct removal_note store_record_note(const struct store *s, uint64_t hash,
+                                      const struct store_record *r);
 /* For a scan's record that a snapshot leaves to the flash file, which a power cut empties. Fills
  * *ret as for its eviction. Returns false if no node that is away can have an older record. */
 bool store_removal_of(const struct store *s, const struct store_record *record,
@@ -464,20 +482,13 @@ struct store_prefix_tally store_await_prefix(struct store *s, const struct remov
 
 #define STORE_GONE_MAX 8192 /* queued per thread */
 
-/* A record that was evicted or dropped, and not replaced. */
-struct store_evicted {
-    uint64_t hash; /* of its key */
-    uint64_t version;
-    uint32_t digest;    /* as in a note */
-    bool is_handed_off; /* by store_drop_unverified(), which leaves no note on the removal */
-};
-
 /*
  * Takes an eviction by this ctx, in any order; returns false if there is none. The first call
  * starts the recording. Expiry, flushes and deletes are not recorded. Evictions beyond
- * STORE_GONE_MAX are only counted (M_GONE_MISSED).
+ * STORE_GONE_MAX are only counted (M_GONE_MISSED). The note of a record that was handed off has
+ * is_learned.
  */
-bool store_next_evicted(struct store_ctx *c, struct store_evicted *ret);
+bool store_next_evicted(struct store_ctx *c, struct removal_note *ret);
 /* For a ctx that only loads records while its time stands still. The queue then grows beyond
  * STORE_GONE_MAX, and page moves do not wait for tuning.move_window. */
 void store_begin_recovery(struct store_ctx *c);

@@ -45,3 +45,18 @@ touch_latest(uint64_t version, uint32_t rank)
     }
     return store_time_of(version) + (usec_t)seconds * USEC_PER_SEC;
 }
+
+/* Returns the time of a record's last write or touch as a version, or a later one. A touch counts
+ * as `now` at most, and so does one with a rank that tells no time. */
+static inline uint64_t
+touch_last_change(uint64_t version, uint32_t rank, uint64_t now)
+{
+    if (rank == 0) {
+        return version;
+    }
+    uint64_t touched =
+        rank < TOUCH_RANK_BY_AGE ? store_version_of_time(touch_latest(version, rank)) : now;
+
+    touched = touched < now ? touched : now;
+    return touched > version ? touched : version;
+}

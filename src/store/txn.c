@@ -569,7 +569,8 @@ txn_bury(struct store_txn *t)
     if (t->raw != NULL) {
         txn_unlink_raw(t);
     }
-    tombstone_gc_note(t, v, true);
+    tombstone_gc_note(c, t->hash, &(struct store_record){ .key = t->key, .version = v });
+    metric_add(c->metrics, M_TOMBSTONES_PURGED, 1);
     t->gone = v;
 }
 

@@ -143,6 +143,6 @@ store_txn_absent_record(struct store_txn *t, struct store_record *ret)
     }
     *ret = absence_record(t, absence_version(t));
     ret->only_over = true;
-    tombstone_gc_note(t, ret->version, false); /* a replica may miss the record */
+    tombstone_gc_note(t->ctx, t->hash, ret); /* a replica may miss the record */
     return true;
 }

@@ -39,7 +39,7 @@ recovery_apply_record(struct recovery_apply *r, const struct record *record)
 {
     struct store_record here = record_convert_to_store(store_of(r->ctx), record, 0);
     enum store_merged merged;
-    struct store_evicted gone;
+    struct removal_note gone;
 
     /* Otherwise the record would outrank its own value on flash, and bring it back to memory. */
     if (record_is_touch(record) || (record->touches != 0 && !record->tombstone)) {

@@ -15,7 +15,7 @@ enum arrival {
     /* Only at the key's primary, after it has judged the record as current: */
     ARRIVAL_OFFER,
     ARRIVAL_REPEATED_OFFER, /* the sender repeats it until it finds the record here */
-    ARRIVAL_SPARE_OFFER,    /* the primary needs it only if it has room; see store_decline() */
+    ARRIVAL_SPARE_OFFER, /* the primary needs it only if it has room; see store_lacks_room_for() */
 };
 
 /* What the policy needs to know about the receiving node. */

@@ -2,6 +2,7 @@
 #include "cluster/view.h"
 #include "node/core/upload.h"
 #include "node/replication/missed_writes.h"
+#include "node/replication/record_drop.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
 #include "node/replication/resync/handoff.h"
@@ -146,30 +147,6 @@ record_take(struct worker *w, struct replica_apply *in, struct store_record *r, 
     return false;
 }
 
-/* Logs that the key's older records are outdated. This very version may yet arrive, so a note must
- * not cover it; its earlier expiry times give way to the touch. */
-static void
-record_log_absence(struct worker *w, const struct store_record *r)
-{
-    wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r->key, r->version - 1);
-    if (r->touches != 0) {
-        wal_buffer_put_touch(w->node->wal, w->index, w->ctx, r);
-    }
-}
-
-/* Invalidates older versions of a record that could not be stored, also in the log. */
-static void
-record_lose(struct worker *w, const struct store_record *r)
-{
-    uint64_t hash = store_hash(r->key);
-
-    store_drop_outdated(w->ctx, r->key, hash, r->version);
-    if (r->touches != 0) {
-        (void)store_do_without(w->ctx, r); /* its note also outdates the earlier expiry times */
-    }
-    record_log_absence(w, r);
-}
-
 /* A record may have been written under another item_size_max. So its bound is the highest value
  * that this node's memory allows for that setting. */
 static bool
@@ -199,7 +176,7 @@ value_begin(struct worker *w, struct replica_apply *in, const struct source *fro
 
     if (!item) {
         free(v);
-        record_lose(w, r);
+        (void)record_drop(w, r, STORE_DROP_UNSTORED);
         return false;
     }
     *v = (struct replica_apply_value){ .next = in->first, .from = *from, .record = *r };
@@ -270,7 +247,7 @@ record_verify(struct worker *w, struct replica_apply *in, const struct source *f
     }
     /* A primary leaves out the value of a touch, and of a cold key while this node is full. */
     if (is_replicated && !has_value) {
-        record_lose(w, r);
+        (void)record_drop(w, r, STORE_DROP_UNSTORED);
         in->wanted_from = w->view ? view_primary(w->view, r->key, hash) : VIEW_NO_NODE;
     }
     if (verdict != STORE_MISSING) {
@@ -298,10 +275,11 @@ record_is_needless(const struct worker *w, const struct store_record *r)
 static bool
 record_decline(struct worker *w, const struct store_record *r)
 {
-    if (!(record_is_needless(w, r) ? store_do_without(w->ctx, r) : store_decline(w->ctx, r))) {
+    bool is_unwanted = record_is_needless(w, r) || store_lacks_room_for(w->ctx, r);
+
+    if (!is_unwanted || !record_drop(w, r, STORE_DROP_DECLINED)) {
         return false;
     }
-    record_log_absence(w, r); /* the log may hold an older record that was evicted */
     metric_add(&w->metrics, M_COPIES_DECLINED, 1);
     return true;
 }
@@ -476,7 +454,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         here.as_of = page.as_of;
         record_set_policy(w, from.how, &here);
         if (told && w->node->wal && wal_buffer_is_read_only(w->node->wal)) {
-            record_lose(w, &here);
+            (void)record_drop(w, &here, STORE_DROP_UNSTORED);
             *ret_refused = true;
         } else if (record_enter(w, in, &from, &r, &here, ret_refused) == REPLICA_APPLY_MORE) {
             end = REPLICA_APPLY_MORE;
@@ -525,11 +503,9 @@ value_end(struct worker *w, struct replica_apply *in, struct replica_apply_value
     } else if (!whole) {
         store_drop(w->ctx, v->record.item);
         v->record.item = NULL;
-        /* An offer is repeated. The old value may be the last acknowledged one. A resync may have
-         * brought the record meanwhile. */
-        if (v->from.how != ARRIVAL_OFFER && !(how == VALUE_BROKEN && value_is_awaited(w, v)) &&
-            store_verify(w->ctx, &v->record) != STORE_OLDER) {
-            record_lose(w, &v->record);
+        /* An offer is repeated. The old value may be the last acknowledged one. */
+        if (v->from.how != ARRIVAL_OFFER && !(how == VALUE_BROKEN && value_is_awaited(w, v))) {
+            (void)record_drop(w, &v->record, STORE_DROP_UNSTORED);
         }
     } else {
         if (v->from.how == ARRIVAL_OFFER) {

@@ -45,8 +45,8 @@ relay_on_read(struct worker *w, const struct flash_fetch_note *note, const struc
 {
     if (how == FLASH_READ_DONE && record_is_current(w, r)) {
         replicate_relay(w, r, VIEW_NO_NODE);
-    } else if (how != FLASH_READ_CANCELLED && r->version > 2) {
-        struct store_record absence = store_tombstone_over(w->ctx, r->key, r->version - 2);
+    } else if (how != FLASH_READ_CANCELLED) {
+        struct store_record absence = store_tombstone_for(w->ctx, r, STORE_EARLIER_VERSIONS);
 
         absence.only_over = true;
         replicate_relay(w, &absence, VIEW_NO_NODE);

@@ -333,14 +333,22 @@ wal_buffer_put_touch(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx
     }
 }
 
+/* In the log, a note buries every state of its version, also one that is logged later. A value may
+ * yet arrive, so it gets a note on the version before, and a touch for its expiry time. */
 void
-wal_buffer_put_gone(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
-                    struct slice key, uint64_t version)
+wal_buffer_put_absence(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
+                       const struct store_record *r)
 {
-    if (j) {
-        struct removal_note note = store_key_note(store_of(ctx), key, store_hash(key), version);
+    if (!j) {
+        return;
+    }
+    struct store_record buried =
+        store_tombstone_for(ctx, r, r->tombstone ? STORE_THIS_STATE : STORE_EARLIER_VERSIONS);
+    struct removal_note note = store_record_note(store_of(ctx), store_hash(r->key), &buried);
 
-        wal_buffer_put_removal(j, queue, &note);
+    wal_buffer_put_removal(j, queue, &note);
+    if (r->touches != buried.touches) {
+        wal_buffer_put_touch(j, queue, ctx, r);
     }
 }
 
@@ -353,16 +361,10 @@ wal_buffer_put_flush(struct wal_buffer *j, unsigned queue)
 void
 wal_buffer_put_evicted(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx)
 {
-    struct store_evicted gone;
+    struct removal_note gone;
 
     while (queue_room(j, &j->queue[queue]) >= RESERVE && store_next_evicted(ctx, &gone)) {
-        struct removal_note note = { .kind = REMOVAL_NOTE_KEY,
-                                     .is_learned = gone.is_handed_off,
-                                     .digest = gone.digest,
-                                     .hash = gone.hash,
-                                     .version = gone.version };
-
-        wal_buffer_put_removal(j, queue, &note);
+        wal_buffer_put_removal(j, queue, &gone);
     }
 }
 
@@ -384,7 +386,7 @@ wal_buffer_merge(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
         }
     } else if (!t.old && (ret != STORE_OLDER || !t.raw)) {
         /* The log may hold an older record that was evicted. A note would bury a tombstone too. */
-        wal_buffer_put_gone(j, queue, ctx, record->key, record->version);
+        wal_buffer_put_absence(j, queue, ctx, record);
     }
     store_unlock(&t);
     return ret;

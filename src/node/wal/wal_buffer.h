@@ -66,10 +66,10 @@ void wal_buffer_put_touch(struct wal_buffer *j, unsigned queue, struct store_ctx
 bool wal_buffer_put_plain(struct wal_buffer *j, unsigned queue, const struct store_txn *t);
 /* Logs the removal of the key with this hash, up to this version. */
 void wal_buffer_put_note(struct wal_buffer *j, unsigned queue, uint64_t hash, uint64_t version);
-/* The same with the key's level, so that recovery casts no needless doubt on other levels.
- * j may be NULL. */
-void wal_buffer_put_gone(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
-                         struct slice key, uint64_t version);
+/* Logs a state of a key that the store lacks, so that no earlier state is recovered. j may be
+ * NULL. */
+void wal_buffer_put_absence(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
+                            const struct store_record *r);
 /* Logs a deletion by prefix. */
 void wal_buffer_put_removal(struct wal_buffer *j, unsigned queue, const struct removal_note *note);
 /* Logs the records that ctx has evicted or moved out since the last call, as far as there is

@@ -10,7 +10,7 @@
 static bool
 gone_reserve(struct gone_list *l, uint32_t cap)
 {
-    struct store_evicted *gone = realloc(l->gone, cap * sizeof *gone);
+    struct removal_note *gone = realloc(l->gone, cap * sizeof *gone);
 
     if (gone == NULL) {
         return false;
@@ -29,14 +29,11 @@ evicted_log_add(struct store_ctx *c, const struct item *it)
         metric_add(c->metrics, M_GONE_MISSED, 1);
         return;
     }
-    struct removal_note note = tombstone_gc_item_note(c->store, it);
-
-    l->gone[l->count++] =
-        (struct store_evicted){ .hash = note.hash, .version = note.version, .digest = note.digest };
+    l->gone[l->count++] = tombstone_gc_item_note(c->store, it);
 }
 
 bool
-store_next_evicted(struct store_ctx *c, struct store_evicted *ret)
+store_next_evicted(struct store_ctx *c, struct removal_note *ret)
 {
     struct gone_list *l = &c->gone;
 

@@ -529,7 +529,7 @@ store_stub_restore(struct store_ctx *c, uint64_t hash, uint64_t version, struct 
 void
 store_note_lost(struct store_ctx *c, const struct store_record *record)
 {
-    tombstone_gc_note_record(c, store_hash(record->key), record);
+    tombstone_gc_note(c, store_hash(record->key), record);
 }
 
 void

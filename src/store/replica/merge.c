@@ -143,7 +143,7 @@ txn_judge_new(const struct store_txn *t, struct store_record *r)
                                                                                 : STORE_MERGED;
     }
     if (r->only_over) {
-        tombstone_gc_note(t, r->version, false);
+        tombstone_gc_note(c, t->hash, r);
         return STORE_OLDER;
     }
     enum tombstone_gc_verdict verdict = tombstone_gc_judge_transit(c, t->hash, r);
@@ -192,11 +192,9 @@ txn_merge(struct store_txn *t, struct store_record *r)
     if (t->raw != NULL) {
         store_forget_as(t, KEY_FATE_NONE);
     }
-    if (r->tombstone) {
-        tombstone_gc_note(t, r->version, true);
-    } else {
-        tombstone_gc_note_record(t->ctx, t->hash, r); /* a touch may have made it expire */
-    }
+    tombstone_gc_note(t->ctx, t->hash, r);
+    metric_add(t->ctx->metrics, M_TOMBSTONES_PURGED,
+               r->tombstone && t->ctx->store->config.tombstone_life != 0);
     t->gone = r->version;
     return r->tombstone ? STORE_MERGED : STORE_REFUSED;
 }
@@ -279,32 +277,4 @@ store_drop_foreign(struct store_ctx *c, struct slice key, uint64_t hash, uint64_
     }
     store_unlock(&t);
     return ret;
-}
-
-void
-store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version)
-{
-    struct store_txn t;
-
-    assert(version != 0);
-    if (store_is_future(c, version)) {
-        return; /* store_merge() would have rejected it */
-    }
-    store_lock_fields(c, key, hash, &t);
-    if (t.raw != NULL &&
-        item_load_version(t.raw) <= version - meta_is_unverified(item_meta(t.raw))) {
-        struct store_record held = { .key = key,
-                                     .version = item_load_version(t.raw),
-                                     .touches = item_ext(t.raw, item_meta(t.raw)).touches };
-
-        if (held.touches != 0) { /* its version alone outdates no earlier touch */
-            tombstone_gc_note_record(c, hash, &held);
-        }
-        store_forget(&t);
-    } else if (t.raw == NULL &&
-               key_fate_is_cause(removal_causes_find(&c->store->causes, hash).kind)) {
-        explain_note(c, hash, KEY_FATE_DROPPED); /* that cause was of an earlier value */
-    }
-    tombstone_gc_note(&t, version, false);
-    store_unlock(&t);
 }

@@ -296,14 +296,12 @@ entry_find(const struct removals_bucket *b, uint64_t hash)
     return i;
 }
 
-/* Returns the version of the last change with a known time. A touch counts as one: in a filter, it
- * would extend the doubt on all keys of that filter up to its time. */
+/* Orders the exact entries. In a filter, the note of a recent touch would extend the doubt on all
+ * keys of that filter up to its time. A touch without a known time must not keep its entry. */
 static uint64_t
 change_version(uint64_t version, uint16_t touches)
 {
-    return touches == 0 || touches >= TOUCH_RANK_BY_AGE
-               ? version
-               : store_version_of_time(touch_latest(version, touches));
+    return touch_last_change(version, touches, touches < TOUCH_RANK_BY_AGE ? UINT64_MAX : 0);
 }
 
 /* Finds the entry with the earliest change, and returns the version of that. */
@@ -319,15 +317,6 @@ entry_earliest(const struct removals_bucket *b, unsigned *ret_index)
         earliest = version < earliest ? version : earliest;
     }
     return earliest;
-}
-
-/* Returns a version that is not below the time of the key's last touch. */
-static uint64_t
-touch_version(const struct removal_note *key, uint64_t now)
-{
-    uint64_t version = change_version(key->version, key->touches);
-
-    return key->touches < TOUCH_RANK_BY_AGE && version < now ? version : now;
 }
 
 static void
@@ -358,8 +347,7 @@ entries_add(struct removals *r, struct removals_bucket *b, const struct removal_
     }
     word = word_of_key(out.hash);
     word.is_learned = out.is_learned;
-    word.version =
-        out.touches > 0 ? num_max_u64(out.version, touch_version(&out, now)) : out.version;
+    word.version = touch_last_change(out.version, out.touches, now);
     word.digest = out.digest;
     filters_add(r, b, out.is_learned ? SET_LEARNED : SET_OWN, &word);
     filters_add(r, b, SET_STRICT, &word);
@@ -372,7 +360,7 @@ key_add(struct removals *r, const struct removal_note *key, uint64_t now)
 {
     struct removals_bucket *b = bucket_of(r, key->hash);
 
-    if (key->touches == 0 && version_forget(r, key->version)) {
+    if (version_forget(r, touch_last_change(key->version, key->touches, now))) {
         return;
     }
     store_raise(&r->newest[removals_part(key->hash)], key->version);
@@ -559,7 +547,7 @@ bucket_read(struct removals *r, struct removals_bucket *b, struct store_removals
         ret->count = ret->count > 1 ? ret->count : 0;
     }
     for (unsigned i = 0; i < b->count; i++) {
-        if (b->touches[i] > 0 || !version_forget(r, b->version[i])) {
+        if (!version_forget(r, touch_last_change(b->version[i], b->touches[i], UINT64_MAX))) {
             ret->note[ret->count++] = entry_get(b, i);
         }
     }

@@ -214,9 +214,8 @@ spares_make_room(struct store_ctx *c, const struct store_record *r)
            (donor != NULL && atomic_load(&donor->survey.page_price) < EVICT_RANK_LEAST_WORTH);
 }
 
-/* True if the store would evict an item of more worth for the record. */
-static bool
-record_is_too_cheap(struct store_ctx *c, const struct store_record *r)
+bool
+store_lacks_room_for(struct store_ctx *c, const struct store_record *r)
 {
     const struct store *s = c->store;
     bool shrinks = atomic_load_explicit(&s->compressor.active, memory_order_relaxed) ||
@@ -232,30 +231,6 @@ record_is_too_cheap(struct store_ctx *c, const struct store_record *r)
             evict_rank_worth_of_new(c, r, standing_seen(c, r)) <
                 atomic_load_explicit(&s->victim_worth, memory_order_relaxed) &&
             !spares_make_room(c, r));
-}
-
-bool
-store_decline(struct store_ctx *c, const struct store_record *r)
-{
-    return record_is_too_cheap(c, r) && store_do_without(c, r);
-}
-
-bool
-store_do_without(struct store_ctx *c, const struct store_record *r)
-{
-    struct store_txn t;
-
-    if (store_is_future(c, r->version) || store_pool_is_reserved(c->store, r->key)) {
-        return false;
-    }
-    store_observe_version(c, r->version);
-    store_lock_any(c, r->key, store_hash(r->key), &t);
-    bool is_absent = t.raw == NULL;
-    if (is_absent) {
-        tombstone_gc_note_record(c, t.hash, r);
-    }
-    store_unlock(&t);
-    return is_absent;
 }
 
 /* -- stored items ------------------------------------------------------------------------------ */

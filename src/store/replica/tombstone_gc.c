@@ -48,13 +48,24 @@ store_key_note(const struct store *s, struct slice key, uint64_t hash, uint64_t 
 }
 
 struct removal_note
+store_record_note(const struct store *s, uint64_t hash, const struct store_record *r)
+{
+    struct removal_note ret = store_key_note(s, r->key, hash, r->version);
+
+    ret.touches = (uint16_t)r->touches;
+    return ret;
+}
+
+struct removal_note
 tombstone_gc_item_note(const struct store *s, const struct item *it)
 {
     uint32_t meta = item_meta(it), len = meta_key_len(meta);
     uint64_t room[KEY_MAX / 8 + 3];
     struct slice key = slice_of(item_get_bytes(it, meta_key_at(meta), len, room), len);
+    struct removal_note ret = store_key_note(s, key, store_hash(key), item_load_version(it));
 
-    return store_key_note(s, key, store_hash(key), item_load_version(it));
+    ret.touches = item_ext(it, meta).touches;
+    return ret;
 }
 
 /* True if the record may be from this node's time alone (lone_life.c), and must leave no note. The
@@ -67,33 +78,19 @@ record_may_be_lone(const struct store *s, uint64_t version, bool is_unverified)
 }
 
 static void
-removal_note(struct store_ctx *c, struct removal_note key, uint16_t touches)
+removal_note(struct store_ctx *c, struct removal_note key)
 {
-    key.touches = touches;
     if (!record_may_be_lone(c->store, key.version, false)) {
         removals_add(&c->store->removals, &key, c->wall);
     }
 }
 
 void
-tombstone_gc_note(const struct store_txn *t, uint64_t version, bool deletion)
+tombstone_gc_note(struct store_ctx *c, uint64_t hash, const struct store_record *r)
 {
-    struct store_ctx *c = t->ctx;
-
-    assert(version != 0);
-    if (c->store->config.tombstone_life == 0) {
-        return;
-    }
-    removal_note(c, store_key_note(c->store, t->key, t->hash, version), 0);
-    store_note_removed(c, version);
-    metric_add(c->metrics, M_TOMBSTONES_PURGED, deletion);
-}
-
-void
-tombstone_gc_note_record(struct store_ctx *c, uint64_t hash, const struct store_record *r)
-{
+    assert(r->version != 0);
     if (c->store->config.tombstone_life != 0) {
-        removal_note(c, store_key_note(c->store, r->key, hash, r->version), (uint16_t)r->touches);
+        removal_note(c, store_record_note(c->store, hash, r));
         store_note_removed(c, r->version);
     }
 }
@@ -106,7 +103,7 @@ item_note(struct store_ctx *c, const struct item *it)
     bool is_lone = record_may_be_lone(c->store, item_load_version(it), meta_is_unverified(meta));
 
     if (!is_lone && found != STORE_FLUSHED) { /* the flush rejects all older records */
-        removal_note(c, tombstone_gc_item_note(c->store, it), item_ext(it, meta).touches);
+        removal_note(c, tombstone_gc_item_note(c->store, it));
     }
     store_note_removed(c, item_load_version(it));
     metric_add(c->metrics, M_TOMBSTONES_PURGED, found == STORE_MISS && meta_is_deletion(meta));
@@ -143,14 +140,6 @@ tombstone_gc_judge(struct store *s, uint64_t hash, const struct store_record *r)
     return own || learned ? RECORD_IN_DOUBT : RECORD_CURRENT;
 }
 
-/* A touch has no version, so as_of cannot tell that it came later. A full replica ignores the touch
- * of a copy that it lacks, and has to reject that copy. For other records it fetches the value. */
-static bool
-copy_may_miss_touches(const struct store_record *r)
-{
-    return r->standing == STORE_SPARE || r->standing == STORE_HOT;
-}
-
 enum tombstone_gc_verdict
 tombstone_gc_judge_transit(const struct store_ctx *c, uint64_t hash, const struct store_record *r)
 {
@@ -159,15 +148,15 @@ tombstone_gc_judge_transit(const struct store_ctx *c, uint64_t hash, const struc
     uint64_t newest = removals_newest(&s->removals, removals_part(hash));
 
     /* Most records are newer than all removals, and need no lock. */
-    if (newest < r->version || (newest < r->as_of && !copy_may_miss_touches(r))) {
+    if (newest < r->version) {
         return RECORD_CURRENT;
     }
     struct removals_match m = removals_find(&s->removals, r->key, hash);
     uint64_t doubt = m.own < m.exact_above ? m.own : m.exact_above;
-    bool is_later = m.exact.version >= r->as_of && m.exact.version + span >= c->wall;
+    uint64_t changed = touch_last_change(m.exact.version, m.exact.touches, UINT64_MAX);
+    bool is_later = changed >= r->as_of && (changed >= c->wall || c->wall - changed <= span);
 
-    if (removal_note_outdates(&m.exact, r->version, r->touches) &&
-        (is_later || (m.exact.version == r->version && copy_may_miss_touches(r)))) {
+    if (is_later && removal_note_outdates(&m.exact, r->version, r->touches)) {
         return RECORD_OUTDATED;
     }
     return doubt_applies(newest, r) && doubt_applies(doubt, r) && doubt + span >= c->wall
@@ -222,10 +211,10 @@ store_read_removals(struct store *s, uint64_t *cursor, struct store_removals *re
 bool
 store_removal_of(const struct store *s, const struct store_record *record, struct removal_note *ret)
 {
-    *ret = store_key_note(s, record->key, store_hash(record->key), record->version);
-    ret->touches = (uint16_t)record->touches;
+    *ret = store_record_note(s, store_hash(record->key), record);
     return s->config.tombstone_life != 0 &&
-           record->version >= atomic_load_explicit(&s->removals.horizon, memory_order_relaxed);
+           touch_last_change(record->version, record->touches, UINT64_MAX) >=
+               atomic_load_explicit(&s->removals.horizon, memory_order_relaxed);
 }
 
 uint64_t

@@ -198,23 +198,6 @@ store_keep_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint
     store_unlock(&t);
 }
 
-void
-store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version)
-{
-    struct store_txn t;
-
-    store_lock_fields(c, key, hash, &t);
-    if (txn_is_unverified(&t) && item_load_version(t.raw) <= version) {
-        uint32_t logged = c->gone.count;
-
-        store_forget(&t);
-        if (c->gone.count > logged) {
-            c->gone.gone[logged].is_handed_off = true;
-        }
-    }
-    store_unlock(&t);
-}
-
 static enum store_merged
 txn_judge_offer(const struct store_txn *t, const struct store_record *r)
 {
@@ -226,9 +209,6 @@ txn_judge_offer(const struct store_txn *t, const struct store_record *r)
     }
     if (prefix_rules_kill(&c->store->prefixes, r->key, r->version)) {
         return STORE_REFUSED;
-    }
-    if (found == STORE_EXPIRED) { /* its sender drops it, and it still outdates older values */
-        tombstone_gc_note_record(c, t->hash, r);
     }
     if (found != STORE_HIT) {
         return STORE_REFUSED;
@@ -262,13 +242,14 @@ store_tombstone_over(const struct store_ctx *c, struct slice key, uint64_t versi
 }
 
 void
-store_offer_tombstone(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version)
+store_offer_tombstone(struct store_ctx *c, struct store_record tombstone)
 {
-    struct store_record tombstone = store_tombstone_over(c, key, version);
+    uint64_t hash = store_hash(tombstone.key);
 
+    assert(tombstone.tombstone);
     tombstone.as_of = UINT64_MAX; /* the note of a newer record must not reject it */
     if (store_merge(c, &tombstone) == STORE_MERGED) {
-        (void)store_mark_unverified(c, key, hash, tombstone.version);
+        (void)store_mark_unverified(c, tombstone.key, hash, tombstone.version);
         explain_note(c, hash, KEY_FATE_DROPPED); /* no client has deleted the key */
     }
 }

@@ -263,40 +263,22 @@ __wrap_item_lock_evict(struct store_ctx *c, struct slab_class *k, struct item_lo
     is_evicting = false;
 }
 
-__typeof__(store_decline) __real_store_decline, __wrap_store_decline;
+__typeof__(store_drop_record) __real_store_drop_record, __wrap_store_drop_record;
 
+/* A node need not remember a record that it has handed off. */
 bool
-__wrap_store_decline(struct store_ctx *c, const struct store_record *record)
+__wrap_store_drop_record(struct store_ctx *c, const struct store_record *r,
+                         enum store_drop_cause cause)
 {
-    bool is_declined = __real_store_decline(c, record);
+    const struct host *h = host_of_store(c, r->key);
+    bool is_dropped = __real_store_drop_record(c, r, cause);
 
-    if (is_declined) {
-        key_probe_evicted(c, record->key, record->version);
+    if (is_dropped && cause != STORE_DROP_HANDED_OFF) {
+        key_probe_evicted(c, r->key, r->version);
+    } else if (is_dropped && h) {
+        *key_probe_applied(run_current, h->index, key_number(r->key)) = 0;
     }
-    return is_declined;
-}
-
-__typeof__(store_do_without) __real_store_do_without, __wrap_store_do_without;
-
-/* A node with flash declines cold copies once it has been full. */
-bool
-__wrap_store_do_without(struct store_ctx *c, const struct store_record *record)
-{
-    bool is_declined = __real_store_do_without(c, record);
-
-    if (is_declined) {
-        key_probe_evicted(c, record->key, record->version);
-    }
-    return is_declined;
-}
-
-__typeof__(store_drop_outdated) __real_store_drop_outdated, __wrap_store_drop_outdated;
-
-void
-__wrap_store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version)
-{
-    __real_store_drop_outdated(c, key, hash, version);
-    key_probe_evicted(c, key, version);
+    return is_dropped;
 }
 
 /* -- records ----------------------------------------------------------------------------------- */
@@ -338,21 +320,6 @@ __wrap_store_merge_lock(struct store_ctx *c, struct store_record *record, struct
 
     key_probe_merged(c, record, end);
     return end;
-}
-
-__typeof__(store_drop_unverified) __real_store_drop_unverified, __wrap_store_drop_unverified;
-
-/* A node need not remember a record that it has handed off. */
-void
-__wrap_store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version)
-{
-    const struct host *h = host_of_store(c, key);
-    int64_t before = store_unverified(store_of(c));
-
-    __real_store_drop_unverified(c, key, hash, version);
-    if (h && store_unverified(store_of(c)) < before) {
-        *key_probe_applied(run_current, h->index, key_number(key)) = 0;
-    }
 }
 
 /* -- doubts ------------------------------------------------------------------------------------ */

@@ -1,5 +1,6 @@
 #include "mutants.h"
 #include "cluster/isolation.h"
+#include "dropping.h"
 #include "ledger.h"
 #include "membership/decisions/membership_enter.h"
 #include "node/core/near_table.h"
@@ -105,7 +106,9 @@ __wrap_wal_buffer_put_touch(struct wal_buffer *j, unsigned queue, struct store_c
                             const struct store_record *record)
 {
     if (mutant_current == MUTANT_BURYING) {
-        wal_buffer_put_gone(j, queue, ctx, record->key, record->version);
+        struct store_record all = store_tombstone_for(ctx, record, STORE_THIS_STATE);
+
+        wal_buffer_put_absence(j, queue, ctx, &all);
     } else {
         __real_wal_buffer_put_touch(j, queue, ctx, record);
     }
@@ -124,7 +127,8 @@ mutant_on_failure(struct testbed *t)
 
             if (ledger_level(key) == LEVEL_QUORUM) {
                 (void)store_get(ctx, name, store_hash(name), STORE_PEEK | STORE_NO_VALUE, &hit);
-                store_drop_outdated(ctx, name, store_hash(name), hit.version);
+                (void)store_drop_foreign(ctx, name, store_hash(name), hit.version);
+                dropping_end(ctx, name, hit.version);
             }
         }
     }

@@ -149,8 +149,8 @@ bool __real_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64
                                 uint16_t touches);
 bool __wrap_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version,
                                 uint16_t touches);
-bool __real_store_next_evicted(struct store_ctx *c, struct store_evicted *ret);
-bool __wrap_store_next_evicted(struct store_ctx *c, struct store_evicted *ret);
+bool __real_store_next_evicted(struct store_ctx *c, struct removal_note *ret);
+bool __wrap_store_next_evicted(struct store_ctx *c, struct removal_note *ret);
 void __real_replicate_delete(struct exec_ctx *x, struct store_txn *t);
 void __wrap_replicate_delete(struct exec_ctx *x, struct store_txn *t);
 
@@ -272,7 +272,7 @@ __wrap_tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t ve
 }
 
 bool
-__wrap_store_next_evicted(struct store_ctx *c, struct store_evicted *ret)
+__wrap_store_next_evicted(struct store_ctx *c, struct removal_note *ret)
 {
     return __real_store_next_evicted(c, ret) && !is_mutant(MUTANT_ABSENT);
 }

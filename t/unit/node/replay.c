@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "base/hash.h"
 #include "base/rng.h"
+#include "dropping.h"
 #include "effort.h"
 #include "engine.h"
 #include "mesh.h"
@@ -319,7 +320,7 @@ Test(replay, evicted_then_deleted_key_stays_deleted)
     struct drive_node n;
     struct drive d;
     struct copy c;
-    struct store_evicted gone;
+    struct removal_note gone;
     static const char set[] = "set k1 0 0 1\r\nv\r\n";
     struct slice key = SLICE("k1");
 
@@ -345,7 +346,7 @@ Test(replay, only_a_dropped_unverified_record_is_logged_as_handed_off)
 {
     static const char set[] = "set k1 0 0 1\r\nv\r\n";
     struct slice key = SLICE("k1");
-    struct store_evicted gone;
+    struct removal_note gone;
     struct drive_node n;
     struct drive d;
 
@@ -353,11 +354,11 @@ Test(replay, only_a_dropped_unverified_record_is_logged_as_handed_off)
     drive_init(&d, &n, SESSION_AUTO);
     drive_say(&d, set, sizeof set - 1, DRIVE_ALL);
     cr_assert(store_drop_foreign(n.worker->ctx, key, store_hash(key), UINT64_MAX));
-    cr_expect(store_next_evicted(n.worker->ctx, &gone) && !gone.is_handed_off);
+    cr_expect(store_next_evicted(n.worker->ctx, &gone) && !gone.is_learned);
     drive_say(&d, set, sizeof set - 1, DRIVE_ALL);
     cr_assert(store_mark_unverified(n.worker->ctx, key, store_hash(key), UINT64_MAX));
-    store_drop_unverified(n.worker->ctx, key, store_hash(key), UINT64_MAX);
-    cr_expect(store_next_evicted(n.worker->ctx, &gone) && gone.is_handed_off);
+    dropping_hand_off(n.worker->ctx, key, UINT64_MAX);
+    cr_expect(store_next_evicted(n.worker->ctx, &gone) && gone.is_learned);
     drive_fini(&d);
     drive_node_fini(&n);
 }

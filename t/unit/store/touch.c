@@ -132,11 +132,17 @@ Test(touch, touch_without_a_value_changes_only_its_own_version)
     cr_expect(fields_at(&a).expires == r.expires - 1 && engine_holds(&a, "k", "value"));
 }
 
+static void
+record_end(void *ctx, const struct store_record *r)
+{
+    cr_assert(store_drop_record(ctx, r, STORE_DROP_ENDED));
+}
+
 Test(touch, copy_that_is_dropped_still_outdates_earlier_expiry_times)
 {
     pass(10);
     touch(&a, 2);
-    store_drop_outdated(a.ctx, SLICE("k"), store_hash(SLICE("k")), fields_at(&a).version);
+    store_show(a.ctx, store_hash(SLICE("k")), STORE_VERIFIED, record_end, a.ctx);
     struct store_record untouched = { .key = SLICE("k"), .version = fields_at(&b).version };
 
     cr_expect_eq(store_judge_absent(a.store, &untouched, 0), STORE_PURGED);

@@ -5,6 +5,7 @@
 #include "node/replication/copies/copy_keep.h"
 #include "node/replication/copies/copy_role.h"
 #include "node/replication/copies/eviction_report.h"
+#include "node/replication/record_drop.h"
 #include "node/replication/replicate.h"
 #include "store/store_replication.h"
 
@@ -80,7 +81,7 @@ absence_apply(void *arg, const struct store_record *r)
         peers_finish(w->peers);
     } else if ((uint32_t)v->node[primary].info.id == a->sender &&
                (a->ring == v->ring_digest || copy_role_leads(v, v->self, r->key, hash))) {
-        store_drop_outdated(w->ctx, r->key, hash, r->version);
+        (void)record_drop(w, r, STORE_DROP_ENDED);
     } else if (peers_at(w->peers, primary) && member_can(&v->node[primary].info, CAN_COPIES)) {
         key_lookup_add(peers_at(w->peers, primary), PEER_LOOKUP_KEPT, hash);
         w->peers->due = w->now;

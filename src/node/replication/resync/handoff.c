@@ -5,6 +5,7 @@
 #include "node/peer/peers.h"
 #include "node/replication/copies/copy_role.h"
 #include "node/replication/missed_writes.h"
+#include "node/replication/record_drop.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
 #include "node/replication/resync/restored.h"
@@ -40,7 +41,7 @@ struct revival {
 static void
 outdated_drop(struct worker *w, const struct store_record *r)
 {
-    store_drop_unverified(w->ctx, r->key, store_hash(r->key), r->version);
+    (void)record_drop(w, r, STORE_DROP_HANDED_OFF);
     metric_add(&w->metrics, M_OFFERS_OUTDATED, 1);
 }
 
@@ -288,15 +289,14 @@ record_is_given_up(const struct request *offer, const struct record *r)
 
 /* A replica remembers the tombstone that it drops, because an older write may be in transit. */
 static void
-record_drop(struct worker *w, const struct record *r)
+offered_drop(struct worker *w, const struct store_record *r)
 {
-    struct removal_note note =
-        store_key_note(w->node->store, r->key, store_hash(r->key), r->version);
+    struct removal_note note = store_record_note(w->node->store, store_hash(r->key), r);
 
     if (r->tombstone && view_holds(w->view, r->key, note.hash)) {
         store_learn_removal(w->ctx, &note);
     }
-    store_drop_unverified(w->ctx, r->key, note.hash, r->version);
+    (void)record_drop(w, r, STORE_DROP_HANDED_OFF);
     if (w->view->node[w->view->self].info.phase == PHASE_DRAINING) {
         atomic_store_explicit(&w->node->moved_at, w->now, memory_order_relaxed);
     }
@@ -305,17 +305,20 @@ record_drop(struct worker *w, const struct record *r)
 static void
 verdicts_obey(struct request *offer, const char *verdict)
 {
-    struct store_ctx *ctx = offer->peers->worker->ctx;
+    struct worker *w = offer->peers->worker;
+    struct store_ctx *ctx = w->ctx;
     struct slice rest = slice_from(slice_of(offer->block->bytes + offer->at, offer->len),
                                    PEER_HEADER + PEER_OFFER_HEAD);
     struct record r;
 
     for (uint16_t i = 0; i < offer->count && record_codec_read(&rest, &r) == PEER_OK; i++) {
+        struct store_record offered = record_convert_to_store(w->node->store, &r, 0);
+
         if (verdict[i] == PEER_OFFER_DROP ||
             (verdict[i] == PEER_OFFER_KEEP && record_is_given_up(offer, &r))) {
-            record_drop(offer->peers->worker, &r);
+            offered_drop(w, &offered);
         } else if (verdict[i] == PEER_OFFER_GONE) {
-            store_drop_outdated(ctx, r.key, store_hash(r.key), r.version);
+            (void)record_drop(w, &offered, STORE_DROP_ENDED);
         } else if (verdict[i] == PEER_OFFER_VERIFY) {
             record_verify(offer, &r);
         } else if (verdict[i] == PEER_OFFER_SEND && r.known) {
@@ -391,8 +394,7 @@ walk_record(void *arg, const struct store_record *r)
         return; /* no owner serves the key: this node will, or offers it to the one that does */
     } else if (v->node[primary].state == MEMBER_ALIVE &&
                !member_can(&v->node[primary].info, CAN_OFFERS)) {
-        /* it may have been deleted there */
-        store_drop_unverified(w->ctx, r->key, hash, r->version);
+        (void)record_drop(w, r, STORE_DROP_HANDED_OFF); /* it may have been deleted there */
     } else if (l && frame_add(l, r, false)) {
         metric_add(&w->metrics, M_OFFERS_SENT, 1);
     } else {
@@ -451,7 +453,9 @@ audit_record(void *arg, const struct store_record *r)
 {
     struct peers *p = arg;
     const struct view *v = p->worker->view;
-    struct store_record bare = { .key = r->key, .value = SLICE(""), .version = r->version };
+    struct store_record bare = {
+        .key = r->key, .value = SLICE(""), .version = r->version, .touches = r->touches
+    };
 
     if (r->tombstone || worker_level_of(p->worker, r->key) == WRITE_LEVEL_ONE) {
         return;

@@ -3,6 +3,7 @@
 #include "node/core/reply_writer.h"
 #include "node/peer/peers.h"
 #include "node/replication/quorum.h"
+#include "node/replication/record_drop.h"
 #include "node/replication/replicate.h"
 #include "node/replication/resync/handoff.h"
 #include "node/replication/resync/stand_in.h"
@@ -72,12 +73,12 @@ doubts_to_ignore(const struct offer *o, const struct record *r, uint64_t hash)
 /* This node lacks the key and refuses the record, but a replica may have a value that is older. The
  * sender has none, and a note of that removal could make it doubt its own version later. */
 static void
-older_values_remove(const struct offer *o, const struct record *r)
+older_values_remove(const struct offer *o, const struct store_record *r)
 {
-    struct store_record absence = store_tombstone_over(o->w->ctx, r->key, r->version);
+    struct store_record absence =
+        store_tombstone_for(o->w->ctx, r, r->tombstone ? STORE_THIS_STATE : STORE_EARLIER_VERSIONS);
 
-    if ((o->frame->flags & PEER_PRESENT) == 0 && r->version > 1) {
-        absence.version = r->tombstone ? r->version : r->version - 1;
+    if ((o->frame->flags & PEER_PRESENT) == 0) {
         absence.only_over = true;
         replicate_relay(o->w, &absence, o->sender);
     }
@@ -107,17 +108,13 @@ static bool
 record_decline(struct worker *w, enum arrival how, struct store_record r)
 {
     arrival_set_policy(how, as_primary, &r);
-    if (!store_decline(w->ctx, &r)) {
-        return false;
-    }
-    wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r.key, r.version);
-    return true;
+    return store_lacks_room_for(w->ctx, &r) && record_drop(w, &r, STORE_DROP_DECLINED);
 }
 
 /* Leaves a current record with the sender if this node is full, and the sender is about to take the
  * key over. That has the effect of storing and evicting it: no older value stays or returns. */
 static bool
-record_leave(const struct offer *o, const struct record *r, struct store_record here, uint64_t hash)
+record_leave(const struct offer *o, const struct store_record *r, uint64_t hash)
 {
     struct worker *w = o->w;
     const struct view *v = w->view;
@@ -126,7 +123,7 @@ record_leave(const struct offer *o, const struct record *r, struct store_record 
     if ((o->frame->flags & (PEER_STAYS | PEER_PRESENT)) != PEER_STAYS ||
         v->node[o->sender].serving || ring_owner(v->next, r->key, hash) != o->sender ||
         worker_level_of(w, r->key) != WRITE_LEVEL_ONE ||
-        !record_decline(w, ARRIVAL_SPARE_OFFER, here)) {
+        !record_decline(w, ARRIVAL_SPARE_OFFER, *r)) {
         return false;
     }
     if (v->next != v->ring || view_replicas(v, r->key, hash, replica) > 2) {
@@ -138,7 +135,7 @@ record_leave(const struct offer *o, const struct record *r, struct store_record 
 
 /* True if this node is full, and a replica offers a copy that has outlived the evicted key. */
 static bool
-record_is_declined(const struct offer *o, const struct record *r, struct store_record here)
+record_is_declined(const struct offer *o, const struct store_record *r)
 {
     struct worker *w = o->w;
     node_id absent = w->view->stand_in.absent;
@@ -147,12 +144,13 @@ record_is_declined(const struct offer *o, const struct record *r, struct store_r
     /* A stand-in has had every acknowledged write of the keys that it owns. */
     if (!(o->frame->flags & PEER_PRESENT) || !w->view->node[o->sender].serving ||
         (is_kept && (absent == 0 || absent == o->head.from)) ||
-        !record_decline(w, is_kept ? ARRIVAL_SPARE_OFFER : ARRIVAL_OFFER, here)) {
+        !record_decline(w, is_kept ? ARRIVAL_SPARE_OFFER : ARRIVAL_OFFER, *r)) {
         return false;
     }
-    here = store_tombstone_over(w->ctx, r->key, r->version - 1);
-    here.only_over = true;
-    replicate_relay(w, &here, VIEW_NO_NODE); /* a further replica may have an older value */
+    struct store_record absence = store_tombstone_for(w->ctx, r, STORE_THIS_STATE);
+
+    absence.only_over = true;
+    replicate_relay(w, &absence, VIEW_NO_NODE); /* a further replica may have an older value */
     return true;
 }
 
@@ -229,21 +227,21 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         return PEER_OFFER_KEEP;
     case STORE_PURGED:
         metric_add(&w->metrics, M_OFFERS_OUTDATED, !r->tombstone);
-        older_values_remove(o, r);
+        older_values_remove(o, &here);
         return PEER_OFFER_DROP;
     case STORE_REFUSED:
         if (here.expires != 0 && here.expires <= store_seconds(w->ctx)) {
-            wal_buffer_put_gone(w->node->wal, w->index, w->ctx, r->key, r->version);
-            older_values_remove(o, r);
+            (void)record_drop(w, &here, STORE_DROP_UNSTORED); /* it still outdates older values */
+            older_values_remove(o, &here);
         }
         return PEER_OFFER_DROP;
     case STORE_MISSING:
         break;
     }
-    if (record_leave(o, r, here, hash)) {
+    if (record_leave(o, &here, hash)) {
         return PEER_OFFER_VERIFY;
     }
-    if (record_is_declined(o, r, here)) {
+    if (record_is_declined(o, &here)) {
         return PEER_OFFER_DROP;
     }
     if (r->known) {

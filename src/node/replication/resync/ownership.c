@@ -33,15 +33,15 @@ struct sweep {
  * At level quorum the value may be of a failed write, which must not delete the acknowledged one.
  */
 static void
-copy_give_up(const struct sweep *s, const struct store_record *r, uint64_t hash)
+copy_give_up(const struct sweep *s, const struct store_record *r)
 {
     if (r->tombstone) {
         return;
     }
-    store_drop_unverified(s->ctx, r->key, hash, r->version);
-    if (r->version >= s->recent_from && r->version > 2 &&
+    (void)store_drop_record(s->ctx, r, STORE_DROP_HANDED_OFF);
+    if (r->version >= s->recent_from &&
         write_level_of_key(s->node->settings, r->key) != WRITE_LEVEL_QUORUM) {
-        store_offer_tombstone(s->ctx, r->key, hash, r->version - 2);
+        store_offer_tombstone(s->ctx, store_tombstone_for(s->ctx, r, STORE_EARLIER_VERSIONS));
     }
 }
 
@@ -70,7 +70,7 @@ stray_mark(const struct sweep *s, const struct store_record *r)
             restored_note_confirmed(s->node, v, r);
         }
         if (s->has_same_owners && !view_holds(v, r->key, hash)) {
-            copy_give_up(s, r, hash);
+            copy_give_up(s, r);
         } else if (!v->past_lost && !v->lacks) {
             stray_list(s->node, hash);
         }

@@ -8,6 +8,7 @@
 #include "node/replication/resync/restored.h"
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
+#include "store/touch_rank.h"
 
 #include <assert.h>
 
@@ -68,8 +69,7 @@ bool
 repair_needs_record(const struct worker *w, const struct store_record *r, uint64_t hash)
 {
     assert(w->view->lag != VIEW_LAG_NONE);
-    /* A touch keeps the version. */
-    return (r->version >= lag_from(w) || r->touches > 0) &&
+    return touch_last_change(r->version, r->touches, UINT64_MAX) >= lag_from(w) &&
            (w->view->lag != VIEW_LAG_NOTED || missed_writes_has_key(w, hash));
 }
 
@@ -261,7 +261,7 @@ repair_refute(struct worker *w, const struct store_record *r)
         return false;
     }
     /* The stored tombstone repeats a lost offer. A full store may evict it before the next walk. */
-    store_offer_tombstone(w->ctx, r->key, hash, r->version);
+    store_offer_tombstone(w->ctx, store_tombstone_over(w->ctx, r->key, r->version));
     if (theirs.primary) {
         tombstone_offer(&theirs);
     }

@@ -1,6 +1,7 @@
 /*
  * flash_restart.c - tests what a node finds on flash after a stop or a kill.
  */
+#include "dropping.h"
 #include "effort.h"
 #include "flash_rig.h"
 #include "store/store_flash.h"
@@ -412,7 +413,7 @@ Test(flash_restart, cluster_node_returns_with_its_ring_and_its_removals)
     r1.version = r2.version = store_version_at(n.node->store, n.now);
     struct store_record deletion = store_tombstone_over(n.worker->ctx, r1.key, r1.version);
     cr_assert_eq(store_merge(n.worker->ctx, &deletion), STORE_MERGED);
-    store_drop_outdated(n.worker->ctx, r2.key, store_hash(r2.key), r2.version + 256);
+    dropping_end(n.worker->ctx, r2.key, r2.version + 256);
 
     struct flash_save save = flash_rig_stop(&r, 10 * SEC, RING);
     cr_assert(flash_rig_start(&r, in_cluster,

@@ -3,6 +3,7 @@
  *
  * Two nodes keep two copies of one key.
  */
+#include "dropping.h"
 #include "mesh.h"
 #include "node/replication/replicate.h"
 #include "node/session/session.h"
@@ -86,7 +87,7 @@ reply_byte_move(void)
 static void
 handler_relays(void)
 {
-    store_drop_outdated(m.node[REPLICA].worker->ctx, key, hash, version + 1);
+    dropping_end(m.node[REPLICA].worker->ctx, key, version + 1);
     m.mute[PRIMARY][REPLICA] = m.compares[PRIMARY] = true;
     m.copies++;
     mesh_settle_and_sweep(&m);

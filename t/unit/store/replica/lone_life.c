@@ -1,6 +1,7 @@
 /*
  * lone_life.c - what a store has done on its own must not remove the older records of a cluster.
  */
+#include "dropping.h"
 #include "engine.h"
 
 #include "store/store_replication.h"
@@ -91,7 +92,7 @@ delete_key(void)
 static void
 evict(void)
 {
-    store_drop_outdated(e.ctx, SLICE("key"), store_hash(SLICE("key")), store_last_version(e.ctx));
+    dropping_end(e.ctx, SLICE("key"), store_last_version(e.ctx));
 }
 
 static void
@@ -165,7 +166,7 @@ Test(lone_life, cluster_record_that_is_removed_during_the_handoff_outdates_older
         if (expires) {
             engine_pass(&e, 5);
         } else {
-            store_drop_outdated(e.ctx, r.key, store_hash(r.key), r.version);
+            dropping_end(e.ctx, r.key, r.version);
         }
         cr_expect(!takes_old_record(), "expires: %d", expires);
     }

@@ -1,3 +1,4 @@
+#include "dropping.h"
 #include "effort.h"
 #include "engine.h"
 
@@ -40,7 +41,7 @@ remove_many(struct engine *e, const char *prefix, uint64_t count, uint64_t from)
     for (uint64_t n = 0; n < count; n++) {
         struct slice key = key_of(text, prefix, n);
 
-        store_drop_outdated(e->ctx, key, store_hash(key), from + n);
+        dropping_end(e->ctx, key, from + n);
     }
 }
 
@@ -331,7 +332,7 @@ Test(removals, old_touch_casts_doubt_only_on_absences_that_began_before_it)
     struct store_record r = { .key = SLICE("k"), .version = written, .touches = 10 };
 
     engine_pass(&e, 50);
-    cr_assert(store_do_without(e.ctx, &r));
+    cr_assert(store_drop_record(e.ctx, &r, STORE_DROP_DECLINED));
     remove_many(&e, "later", 20000, written + 12 * SECOND); /* they move its note into a filter */
     r.touches = 0;
     r.as_of = written + 10 * SECOND;
@@ -341,7 +342,7 @@ Test(removals, old_touch_casts_doubt_only_on_absences_that_began_before_it)
 
     r = (struct store_record){ .key = SLICE("ancient"), .touches = 0xe000 };
     r.version = written - 300 * 86400 * SECOND;
-    cr_assert(store_do_without(e.ctx, &r));
+    cr_assert(store_drop_record(e.ctx, &r, STORE_DROP_DECLINED));
     r.touches = 0;
     r.as_of = written + 20 * SECOND;
     cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_PURGED, "its rank tells no time");
@@ -358,7 +359,7 @@ Test(removals, recent_touch_of_an_old_value_casts_no_doubt_on_that_value)
 
     remove_many(&e, "later", 20000, r.version + SECOND);
     engine_pass(&e, 50);
-    cr_assert(store_do_without(e.ctx, &r));
+    cr_assert(store_drop_record(e.ctx, &r, STORE_DROP_DECLINED));
     r.as_of = r.version + 20 * SECOND;
     cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_MISSING);
     r.touches = 0;
@@ -394,6 +395,7 @@ Test(removals, offer_that_has_just_expired_outdates_older_ones)
                                     .expires = store_seconds(e.ctx) };
     cr_expect_eq(store_decide_handoff(e.ctx, &older), STORE_MISSING);
     cr_expect_eq(store_decide_handoff(e.ctx, &expired), STORE_REFUSED);
+    cr_assert(store_drop_record(e.ctx, &expired, STORE_DROP_UNSTORED));
     cr_expect_eq(store_decide_handoff(e.ctx, &older), STORE_PURGED);
     engine_fini(&e);
 }

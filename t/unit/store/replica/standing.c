@@ -1,6 +1,7 @@
 /*
  * standing.c - records of other nodes are ranked, declined and kept by their standing.
  */
+#include "dropping.h"
 #include "effort.h"
 #include "engine.h"
 #include "store/store_impl.h"
@@ -58,7 +59,7 @@ receive(const char *prefix, unsigned count, enum store_standing standing, unsign
         struct store_record r = record(name(prefix, i), standing, frequency);
 
         r.is_bulk = is_bulk;
-        if (!store_decline(e.ctx, &r)) {
+        if (!dropping_declines(e.ctx, &r)) {
             cr_assert(eq(int, store_merge(e.ctx, &r), STORE_MERGED));
         }
     }
@@ -133,13 +134,13 @@ Test(standing, full_store_declines_a_spare_copy_and_refuses_older_ones)
     older = record("k", STORE_WRITTEN, 0);
     r = record("k", STORE_SPARE, 3);
     r.version++;
-    cr_expect(store_decline(e.ctx, &r));
+    cr_expect(dropping_declines(e.ctx, &r));
     cr_expect(eq(int, store_merge(e.ctx, &older), STORE_PURGED));
     r.standing = STORE_KEPT;
-    cr_expect(not(store_decline(e.ctx, &r)));
+    cr_expect(not(dropping_declines(e.ctx, &r)));
     cr_expect(eq(int, store_merge(e.ctx, &r), STORE_MERGED), "the same version may come again");
     r = record("k", STORE_SPARE, 0);
-    cr_expect(not(store_decline(e.ctx, &r)), "it has to replace the stored one");
+    cr_expect(not(dropping_declines(e.ctx, &r)), "it has to replace the stored one");
 }
 
 Test(standing, flushed_store_is_not_full)
@@ -360,5 +361,5 @@ Test(standing, victim_of_a_class_without_further_victims_makes_the_store_decline
     atomic_store(&k->survey.chunk_price, INFINITY); /* as after an eviction from flash */
     standing_note_eviction(e.ctx, k, 0, NULL);
     r.is_bulk = r.is_new = true;
-    cr_expect(not(store_decline(e.ctx, &r)));
+    cr_expect(not(dropping_declines(e.ctx, &r)));
 }

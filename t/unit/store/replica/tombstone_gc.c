@@ -1,3 +1,4 @@
+#include "dropping.h"
 #include "engine.h"
 
 #include "base/rng.h"
@@ -174,16 +175,16 @@ Test(tombstone_gc, broken_transfer_drops_only_older_versions)
     uint64_t old = engine_set(&e, "k", "old"), v = old + 256, later = old + 512;
     struct store_record late = { .key = key, .value = SLICE("old"), .version = old };
     struct store_record again = { .key = key, .value = SLICE("new"), .version = v };
-    store_drop_outdated(e.ctx, key, store_hash(key), v);
+    dropping_end(e.ctx, key, v);
     cr_expect_eq(engine_look(&e, "k", &hit), STORE_MISS);
     cr_expect_eq(store_merge(e.ctx, &late), STORE_PURGED);
     cr_expect_eq(store_merge(e.ctx, &again), STORE_MERGED);
     struct store_record newer = { .key = key, .value = SLICE("newer"), .version = later };
     cr_expect_eq(store_merge(e.ctx, &newer), STORE_MERGED);
-    store_drop_outdated(e.ctx, key, store_hash(key), v);
+    dropping_end(e.ctx, key, v);
     cr_expect(engine_holds(&e, "k", "newer"), "that one is newer than what was lost");
-    store_drop_outdated(e.ctx, key, store_hash(key), 1); /* another node may say any version */
-    store_drop_outdated(e.ctx, key, store_hash(key), UINT64_MAX >> 1);
+    dropping_end(e.ctx, key, 1); /* another node may say any version */
+    dropping_end(e.ctx, key, UINT64_MAX >> 1);
     cr_expect(engine_holds(&e, "k", "newer"));
     engine_fini(&e);
 }
@@ -199,7 +200,7 @@ Test(tombstone_gc, copy_that_a_touch_has_overtaken_is_rejected)
     copy.standing = STORE_SPARE;
     copy.as_of = copy.version + 256;
     copy.touches = 2;
-    cr_assert(store_do_without(e.ctx, &copy));
+    cr_assert(store_drop_record(e.ctx, &copy, STORE_DROP_DECLINED));
     copy.touches = 1;
     cr_expect_eq(store_merge(e.ctx, &copy), STORE_PURGED);
     copy.touches = 2;

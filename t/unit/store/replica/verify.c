@@ -1,6 +1,7 @@
 /*
  * verify.c - what a store holds and may not show: records from before their node was away.
  */
+#include "dropping.h"
 #include "engine.h"
 
 #include "base/rng.h"
@@ -60,7 +61,7 @@ shown(struct engine *e)
 static void
 drop_record(void *arg, const struct store_record *r)
 {
-    store_drop_unverified(arg, r->key, store_hash(r->key), r->version);
+    dropping_hand_off(arg, r->key, r->version);
 }
 
 static void
@@ -263,7 +264,7 @@ Test(verify, revived_deletion_stays_a_deletion)
     store_remove(&t);
     store_unlock(&t);
     cr_assert(doubt(&e, "k"));
-    store_drop_unverified(e.ctx, old.key, store_hash(old.key), old.version);
+    dropping_hand_off(e.ctx, old.key, old.version);
     cr_expect(store_revive(e.ctx, old.key, store_hash(old.key), 0));
     cr_expect_eq(engine_look(&e, "k", &hit), STORE_MISS);
     cr_expect_eq(store_decide_handoff(e.ctx, &old), STORE_OLDER);

@@ -3,6 +3,7 @@
  *
  * Three nodes keep two copies of one key.
  */
+#include "dropping.h"
 #include "frames.h"
 #include "mesh.h"
 #include "node/replication/resync/handoff.h"
@@ -322,7 +323,7 @@ Test(handoff, replica_takes_a_revived_record_in_spite_of_an_old_doubt)
 {
     struct worker *replica = m.node[REPLICA].worker;
 
-    store_drop_outdated(replica->ctx, key, hash, version(145));
+    dropping_end(replica->ctx, key, version(145));
     for (uint64_t n = 0; n < 60000; n++) {
         struct removal_note other = { .kind = REMOVAL_NOTE_KEY, .version = version(160) + n,
                                       .hash = store_hash(slice_of((const char *)&n, sizeof n)) };
@@ -336,7 +337,7 @@ Test(handoff, replica_takes_a_revived_record_in_spite_of_an_old_doubt)
 
 Test(handoff, replica_refutes_a_revived_record_whose_successor_it_has_removed)
 {
-    store_drop_outdated(m.node[REPLICA].worker->ctx, key, hash, version(160));
+    dropping_end(m.node[REPLICA].worker->ctx, key, version(160));
     put_unverified(PRIMARY, 150, 9);
     pass(SEC);
     mesh_settle_and_sweep(&m);

@@ -3,6 +3,7 @@
  *
  * Three nodes keep two copies of a key. FORMER is its first primary, and NEXT its replica.
  */
+#include "dropping.h"
 #include "effort.h"
 #include "mesh.h"
 #include "node/replication/missed_writes.h"
@@ -137,7 +138,7 @@ evict(void)
     store_show(ctx, store_hash(key_slice()), STORE_ANY, version_take, &version);
     if (version != 0) {
         (void)store_drop_foreign(ctx, key_slice(), store_hash(key_slice()), version);
-        store_drop_outdated(ctx, key_slice(), store_hash(key_slice()), version);
+        dropping_end(ctx, key_slice(), version);
     }
 }
 
@@ -201,7 +202,7 @@ Test(repair, listed_copy_that_has_missed_a_touch_goes_without_a_tombstone)
     take_over(true);
     resync_await();
     evict();
-    cr_assert(store_do_without(w->ctx, &touch));
+    cr_assert(store_drop_record(w->ctx, &touch, STORE_DROP_DECLINED));
     for (int is_later = 0; is_later < 2; is_later++) {
         struct record listed = { .key = touch.key, .version = touch.version };
         struct peer_page page = { .now_ms = store_time_of(touch.version) / MSEC + 1500 };
@@ -233,7 +234,7 @@ Test(repair, note_on_a_missed_touch_hides_the_value_until_the_touched_one_arrive
     cr_assert_eq(store_merge(ctx, &(struct store_record){ .key = touched.key, .value = SLICE("a"),
                                                           .version = touched.version }),
                  STORE_MERGED);
-    cr_assert(store_do_without(m.node[FORMER].worker->ctx, &touched));
+    cr_assert(store_drop_record(m.node[FORMER].worker->ctx, &touched, STORE_DROP_DECLINED));
     take_over(false);
     resync_await();
     cr_expect_eq(get(), '-');
@@ -768,7 +769,7 @@ Test(repair, removals_at_level_one_delete_no_key_at_all_and_leave_no_doubt_on_it
     evict();
     for (unsigned n = 0; n < FLOOD; n++) {
         sprintf(key, "page%u", n);
-        store_drop_outdated(w->ctx, key_slice(), store_hash(key_slice()), version + 512 + n);
+        dropping_end(w->ctx, key_slice(), version + 512 + n);
     }
     w->node->delivered_until = 0; /* no report has proved that all nodes had the writes */
     m.is_behind[NEXT] = true;
@@ -914,7 +915,7 @@ Test(repair, primary_that_compares_loses_the_value_that_its_replica_has_replaced
     uint64_t version = store_version_at(store_of(replica), m.node[NEXT].worker->now - SEC);
 
     put(FORMER, "a", version);
-    store_drop_outdated(replica, key_slice(), store_hash(key_slice()), version);
+    dropping_end(replica, key_slice(), version);
     for (int is_newer = 0; is_newer < 2; is_newer++) {
         m.compares[FORMER] = true;
         m.copies++;
@@ -922,20 +923,20 @@ Test(repair, primary_that_compares_loses_the_value_that_its_replica_has_replaced
         resync_await();
         cr_expect_eq(get(), is_newer ? '-' : 'a', "the replica has removed %s version",
                      is_newer ? "a newer" : "the same");
-        store_drop_outdated(replica, key_slice(), store_hash(key_slice()), version + 256);
+        dropping_end(replica, key_slice(), version + 256);
     }
 }
 
 static bool evicts_tombstones;
 
-void __real_store_offer_tombstone(struct store_ctx *c, struct slice k, uint64_t hash, uint64_t v);
-void __wrap_store_offer_tombstone(struct store_ctx *c, struct slice k, uint64_t hash, uint64_t v);
+void __real_store_offer_tombstone(struct store_ctx *c, struct store_record tombstone);
+void __wrap_store_offer_tombstone(struct store_ctx *c, struct store_record tombstone);
 
 void
-__wrap_store_offer_tombstone(struct store_ctx *c, struct slice k, uint64_t hash, uint64_t v)
+__wrap_store_offer_tombstone(struct store_ctx *c, struct store_record tombstone)
 {
     if (!evicts_tombstones) {
-        __real_store_offer_tombstone(c, k, hash, v);
+        __real_store_offer_tombstone(c, tombstone);
     }
 }
 
@@ -947,14 +948,14 @@ resyncing_replica_refutes(void)
     uint64_t version = store_version_at(store_of(replica), m.node[FORMER].worker->now - SEC);
 
     put(NEXT, "a", version);
-    store_drop_outdated(replica, key_slice(), store_hash(key_slice()), version);
+    dropping_end(replica, key_slice(), version);
     for (int is_newer = 0; is_newer < 2; is_newer++) {
         take_over(true);
         resync_await();
         cr_expect_eq(get(), is_newer ? '-' : 'a', "the replica has removed %s version",
                      is_newer ? "a newer" : "the same");
         (void)store_drop_foreign(replica, key_slice(), store_hash(key_slice()), UINT64_MAX);
-        store_drop_outdated(replica, key_slice(), store_hash(key_slice()), version + 256);
+        dropping_end(replica, key_slice(), version + 256);
     }
 }
 

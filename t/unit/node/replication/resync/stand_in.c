@@ -4,6 +4,7 @@
  * ABSENT is the first owner of the key, and STAND_IN the second. STAND_IN has evicted its copy.
  */
 #include "node/replication/resync/stand_in.h"
+#include "dropping.h"
 #include "mesh.h"
 #include "node/replication/resync/removal_sync.h"
 #include "store/store.h"
@@ -57,7 +58,7 @@ visible(unsigned i)
 static void
 evict(void)
 {
-    store_drop_outdated(ctx_of(STAND_IN), key, hash, visible(STAND_IN));
+    dropping_end(ctx_of(STAND_IN), key, visible(STAND_IN));
 }
 
 /* Moves the notes of STAND_IN into filters. */
@@ -206,7 +207,7 @@ note_is_exact(void)
 {
     struct worker *w = m.node[STAND_IN].worker;
 
-    store_drop_outdated(w->ctx, key, hash, store_version_at(w->node->store, w->now + 2 * SEC));
+    dropping_end(w->ctx, key, store_version_at(w->node->store, w->now + 2 * SEC));
 }
 
 static void
