@@ -128,6 +128,12 @@ enum store_merged store_merge(struct store_ctx *c, struct store_record *record);
  */
 enum store_merged store_merge_lock(struct store_ctx *c, struct store_record *record,
                                    struct store_txn *t);
+/* Notes that a write of that version has found no key. Only an earlier STORE_IMPORT_CHECKED record
+ * is refused for that. Returns the note, for the log. */
+struct removal_note store_note_miss(struct store_ctx *c, struct slice key, uint64_t hash,
+                                    uint64_t version);
+/* Returns a version for such a write. The key must be absent, and unchanged. */
+uint64_t store_txn_miss_version(struct store_txn *t);
 /* Notes that some keys have had no owner, so that no node may know of their earlier removals. The
  * note travels with those of store_read_removals(), and matters only to imported records. */
 void store_note_lost_removals(struct store *s, usec_t now);

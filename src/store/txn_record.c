@@ -134,6 +134,13 @@ store_txn_record_plain(const struct store_txn *t, struct store_plain *ret)
     return true;
 }
 
+uint64_t
+store_txn_miss_version(struct store_txn *t)
+{
+    assert(t->bucket != NULL && t->old == NULL && !t->changed);
+    return store_next_version(t->ctx, 0);
+}
+
 bool
 store_txn_absent_record(struct store_txn *t, struct store_record *ret)
 {

@@ -48,7 +48,8 @@ enum member_capability {
     CAN_RETIRE = 5,   /* chooses no voter that has stopped without saving its votes */
 
     /* 0.6.0 */
-    CAN_HIDE = 6, /* announces CLUSTER_HIDES until it has offered the records of its files */
+    CAN_HIDE = 6,   /* announces CLUSTER_HIDES until it has offered the records of its files */
+    CAN_MISSES = 6, /* takes the records of record_is_miss() */
 };
 
 /* The bits of features that each level has added. The releases test them one by one. */

@@ -41,3 +41,10 @@ record_is_touch(const struct record *r)
 {
     return r->tombstone && r->only_over && r->stale;
 }
+
+/* In replication, these three marks say that a write has found no key: store_note_miss(). */
+static inline bool
+record_is_miss(const struct record *r)
+{
+    return r->tombstone && r->only_over && r->win_sent;
+}

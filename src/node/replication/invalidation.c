@@ -149,6 +149,8 @@ invalidation_add_frame(struct link *l, struct request *frame)
     }
     frame->is_overdue = true;
     for (uint16_t i = 0; i < frame->count && record_codec_read(&rest, &r) == PEER_OK; i++) {
-        invalidation_add(l, &r);
+        if (!record_is_miss(&r)) {
+            invalidation_add(l, &r);
+        }
     }
 }

@@ -114,7 +114,9 @@ missed_writes_add_frame(const struct request *frame, enum missed_writes_cause ca
     struct record r;
 
     for (uint16_t i = 0; i < frame->count && record_codec_read(&rest, &r) == PEER_OK; i++) {
-        missed_writes_add(frame->peers->worker, &r, cause);
+        if (!record_is_miss(&r)) {
+            missed_writes_add(frame->peers->worker, &r, cause);
+        }
     }
 }
 

@@ -1,6 +1,10 @@
 #include "node/replication/record_drop.h"
 #include "node/core/worker.h"
 #include "node/wal/wal_buffer.h"
+#include "store/store.h"
+#include "types/record.h"
+
+#include <assert.h>
 
 bool
 record_drop(struct worker *w, const struct store_record *r, enum store_drop_cause cause)
@@ -16,4 +20,16 @@ record_drop(struct worker *w, const struct store_record *r, enum store_drop_caus
         wal_buffer_put_absence(w->node->wal, w->index, w->ctx, r);
     }
     return true;
+}
+
+void
+record_drop_note_miss(struct worker *w, const struct record *miss)
+{
+    assert(record_is_miss(miss));
+    struct removal_note note =
+        store_note_miss(w->ctx, miss->key, store_hash(miss->key), miss->version);
+
+    if (w->node->wal != NULL) {
+        wal_buffer_put_removal(w->node->wal, w->index, &note);
+    }
 }

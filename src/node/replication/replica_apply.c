@@ -435,6 +435,11 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
             handoff_flush(w->peers);
             return REPLICA_APPLY_BAD;
         }
+        if (record_is_miss(&r)) {
+            r.version = r.version < limit ? r.version : limit;
+            record_drop_note_miss(w, &r);
+            continue;
+        }
         bool is_late = told && record_is_late(w, f, &r);
 
         if (is_late || (r.version > limit && !clock_skew_admits(w, &r, page.now_ms, !told))) {

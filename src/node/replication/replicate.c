@@ -8,6 +8,7 @@
 #include "node/replication/invalidation.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/replica_wait.h"
+#include "node/replication/record_drop.h"
 #include "node/replication/request_dedup.h"
 #include "node/replication/resync/handoff.h"
 #include "node/replication/resync/stand_in.h"
@@ -384,23 +385,66 @@ replicate_spares_hidden(const struct worker *w)
                          view_restored_has_doubts(&v->restored));
 }
 
+/* Notes the miss here and at the replicas, and unlocks the key. A replica that cannot take the
+ * note gets it with its next comparison. */
+static void
+miss_share(struct worker *w, struct store_txn *t)
+{
+    struct record r = { .key = t->key,
+                        .version = store_txn_miss_version(t),
+                        .tombstone = true,
+                        .only_over = true,
+                        .win_sent = true };
+    uint16_t target[VIEW_REPLICAS_MAX];
+
+    record_drop_note_miss(w, &r);
+    for (unsigned n = view_replicas(w->view, t->key, t->hash, target); n-- > 0;) {
+        const struct view_node *replica = &w->view->node[target[n]];
+        struct link *l = peers_at(w->peers, target[n]);
+
+        if (l && !view_node_is_out(replica) && member_can(&replica->info, CAN_MISSES)) {
+            (void)frame_add(l, &r, NULL);
+        }
+    }
+    store_unlock(t);
+}
+
+/* True if the miss has to remove the values that other nodes may have. */
+static bool
+miss_deletes(const struct exec_ctx *x, const struct store_txn *t, bool ends_key)
+{
+    const struct worker *w = x->worker;
+    bool is_owner = view_lacks(w->view, w->view->self, t->key, t->hash, true);
+
+    /* The client of such a retry hears of an unknown outcome, and a replica may have its result. */
+    if (x->acks.is_retry && x->acks.level == WRITE_LEVEL_QUORUM) {
+        return false;
+    }
+    if (ends_key) {
+        return is_owner || regions_travel(w->node);
+    }
+    /* An owner that has never been full has evicted no key that a replica may have kept. */
+    bool may_have_evicted = is_owner && store_has_been_full(w->node->store);
+    /* A delete would outrank the writes of the other side, or of another region. */
+    bool may_lack_writes = w->view->minority || regions_carry_writes(w->node, t->key);
+
+    return may_have_evicted && !may_lack_writes;
+}
+
 void
 replicate_miss(struct exec_ctx *x, struct store_txn *t, bool ends_key)
 {
-    const struct worker *w = x->worker;
     struct exec_ctx unawaited;
 
-    /* The client of such a retry hears of an unknown outcome, and a replica may have its result. */
-    if (!w->view || (x->acks.is_retry && x->acks.level == WRITE_LEVEL_QUORUM) ||
-        (!ends_key && regions_carry_writes(w->node, t->key)) ||
-        !(view_lacks(w->view, w->view->self, t->key, t->hash, true) ||
-          (ends_key && regions_travel(w->node)))) {
+    if (!x->worker->view) {
         store_unlock(t);
-        return;
+    } else if (miss_deletes(x, t, ends_key)) {
+        exec_ctx_init(&unawaited, x->client);
+        unawaited.acks.origin = ends_key ? EXEC_OF_CLIENT : EXEC_OF_MISS;
+        replicate_delete(&unawaited, t);
+    } else {
+        miss_share(x->worker, t);
     }
-    exec_ctx_init(&unawaited, x->client);
-    unawaited.acks.origin = ends_key ? EXEC_OF_CLIENT : EXEC_OF_MISS;
-    replicate_delete(&unawaited, t);
 }
 
 void

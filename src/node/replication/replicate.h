@@ -34,9 +34,8 @@ void replicate_touch(struct exec_ctx *x, struct store_txn *t);
 /* The same for deleting a key that is absent here, but may exist on replicas. */
 void replicate_delete(struct exec_ctx *x, struct store_txn *t);
 /* The same for a command that would have changed the key, had it been here. Its client takes the
- * key for absent, so a value that only another node or a takeover has must not come back.
- * ends_key: it would have removed the key, so it counts as a delete in other regions too. Any other
- * miss spares a key with regions=writes, because this region may just not have got it yet. */
+ * key for absent, so a takeover must not bring it, nor a replica that has outlived an eviction.
+ * ends_key: it would have removed the key, so it counts as a delete, in other regions too. */
 void replicate_miss(struct exec_ctx *x, struct store_txn *t, bool ends_key);
 /* Logs and replicates a record that has not changed the store, and unlocks the key. */
 void replicate_record(struct exec_ctx *x, struct store_txn *t, const struct store_record *r);

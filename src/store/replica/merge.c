@@ -223,11 +223,14 @@ txn_judge_import(const struct store_txn *t, struct store_record *r)
 
         return verdict == RECORD_IN_DOUBT && !has_value ? STORE_PURGED : STORE_MERGED;
     }
-    if (is_held || store_is_flushed(s, r->key, r->version)) {
+    /* A client that has found no key must not get the value later, without its change. */
+    enum tombstone_gc_verdict miss = tombstone_gc_judge(s, t->hash ^ REMOVALS_MISS_BITS, r);
+
+    if (is_held || miss == RECORD_OUTDATED || store_is_flushed(s, r->key, r->version)) {
         return STORE_OLDER;
     }
-    bool has_doubt = verdict == RECORD_IN_DOUBT || r->version < s->removals.lost ||
-                     r->import == STORE_IMPORT_DOUBTFUL;
+    bool has_doubt = verdict == RECORD_IN_DOUBT || miss == RECORD_IN_DOUBT ||
+                     r->version < s->removals.lost || r->import == STORE_IMPORT_DOUBTFUL;
 
     return has_doubt ? STORE_PURGED : STORE_MERGED;
 }

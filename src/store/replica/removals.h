@@ -35,6 +35,10 @@
 /* A note on a key with this hash sets `lost`. Older releases take it for that of any key. */
 #define REMOVALS_LOST_HASH UINT64_C(0x4c4f53544e4f5445)
 
+/* A write that finds no key is noted under the key's hash with these bits flipped, as the removal
+ * of a key that no store has.  They select neither the bucket nor the part. */
+#define REMOVALS_MISS_BITS UINT64_C(0x000d1f5500000000)
+
 struct removals_bucket;
 
 struct removals {

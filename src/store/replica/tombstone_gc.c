@@ -260,6 +260,15 @@ store_learn_removal(struct store_ctx *c, const struct removal_note *note)
     removals_add(&c->store->removals, &learned, c->wall);
 }
 
+struct removal_note
+store_note_miss(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version)
+{
+    struct removal_note ret = store_key_note(c->store, key, hash ^ REMOVALS_MISS_BITS, version);
+
+    store_learn_removal(c, &ret); /* such a note casts doubt on fewer records than an own one */
+    return ret;
+}
+
 void
 store_note_lost_removals(struct store *s, usec_t now)
 {

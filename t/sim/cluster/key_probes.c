@@ -195,7 +195,7 @@ key_is_stored(struct slice key)
 
 __typeof__(replicate_miss) __real_replicate_miss, __wrap_replicate_miss;
 
-/* A write that misses may delete the key, which takes a version. If no node has a value of a
+/* A write that misses on a full node may delete the key. If no node has a value of a
  * quorum key, that can only outrank a later write by a slower clock. */
 void
 __wrap_replicate_miss(struct exec_ctx *x, struct store_txn *t, bool ends_key)
@@ -207,7 +207,7 @@ __wrap_replicate_miss(struct exec_ctx *x, struct store_txn *t, bool ends_key)
     enum key_event_kind kind = KEY_VOIDED;
 
     __real_replicate_miss(x, t, ends_key);
-    if (!h || w->ctx->clock == before) {
+    if (!h || w->ctx->clock == before || !(ends_key || store_has_been_full(w->node->store))) {
         return;
     }
     if (write_level_of_key(w->node->settings, key) != WRITE_LEVEL_QUORUM || key_is_stored(key)) {

@@ -154,7 +154,7 @@ static const char page_exemptions[] =
     "That counts in two cases only. Either a floor refused a write of the side that joins, over a "
     "minute before the sides first met or a removed node returned. Or a filter matched, and "
     "another version of that very key "
-    "had been removed. A write that misses deletes the key, as the manual says; the last read may"
+    "had been removed. A write that misses on a full node deletes the key; the last read may"
     " then miss. The writes of an isolated node give way to those of the cluster that it joins."
     " A write that its primary lost in a crash, and that no serving owner had, may stay lost if a "
     "floor refuses the copy of another node.\n"

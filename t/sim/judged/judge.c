@@ -437,12 +437,13 @@ write_to_find(const struct judge *j, const struct call *c)
     for (const struct call *w = call_before(j, c); w != NULL; w = call_before(j, w)) {
         bool removes = w->verb == VERB_DELETE || is_store(w);
 
-        /* A change that finds no key deletes its copies. A set that fails deletes the key. */
+        /* A set that fails deletes the key. In a full cache, so does a change that finds none. */
         may_be_gone |= removes && ledger_is_open(w) && may_linger(j, w, write);
         if (write == NULL) {
-            may_be_gone |= w->verb == VERB_DELETE || (may_have_run(w) && may_have_expired(w, c)) ||
-                           (w->outcome == OUTCOME_MISS && w->verb >= VERB_TOUCH &&
-                            (w->verb != VERB_GAT || episode_of(j, scenario_splits, w) != NULL));
+            may_be_gone |=
+                w->verb == VERB_DELETE || (may_have_run(w) && may_have_expired(w, c)) ||
+                (w->outcome == OUTCOME_MISS && w->verb >= VERB_TOUCH && j->scenario->is_full &&
+                 (w->verb != VERB_GAT || episode_of(j, scenario_splits, w) != NULL));
             write = is_store(w) && is_binding(j, w, c) ? w : NULL;
         }
     }

@@ -263,6 +263,39 @@ copy_all(void)
 }
 
 /* After a short absence a node receives little: only changed and missing records. */
+static enum store_merged
+merge_at(unsigned i, const char *key, uint64_t version, enum store_import import)
+{
+    struct store_record r = {
+        .key = slice_of(key, strlen(key)), .value = SLICE("1"), .version = version, .import = import
+    };
+
+    return store_merge(m.node[i].worker->ctx, &r);
+}
+
+Test(replicate, write_that_finds_no_key_refuses_only_the_copies_of_a_takeover)
+{
+    static const enum store_import kinds[] = { STORE_NO_IMPORT, STORE_IMPORT_TRUSTED };
+    char key[64];
+
+    begin(2, 2, (const char *const[]){ "tombstone_life=60s", NULL });
+    uint64_t before = store_last_version(m.node[0].worker->ctx) + 1;
+
+    mesh_wait(&m, 10000);
+    for (unsigned i = 0; i < 4; i++) {
+        m.keeps_deletions = i >= 2;
+        mesh_settle(&m);
+        mesh_key(&m, 0, "k", i, key);
+        EXPECT_TEXT(ask_key(0, "incr", key, " 1\r\n"), "NOT_FOUND\r\n");
+        mesh_wait(&m, 10000);
+        for (unsigned node = 0; node < 2; node++) {
+            cr_expect(eq(int, merge_at(node, key, before, STORE_IMPORT_CHECKED), STORE_OLDER));
+            cr_expect(eq(int, merge_at(node, key, before, kinds[i % 2]), STORE_MERGED));
+        }
+    }
+    mesh_fini(&m);
+}
+
 Test(replicate, returning_node_fetches_only_missed_updates)
 {
     char key[32];
