@@ -89,8 +89,9 @@ majority_is_here(const struct membership *c, enum vote which)
         votes += here;
         has_lowest |= seen++ == 0 && here;
     }
-    return 2 * votes > voters ||
-           (2 * votes == voters && (has_lowest || (voters <= 2 && !former_voter_is_away(c))));
+    bool may_go_alone = voters <= 2 && !(c->view->quorum.is_used && former_voter_is_away(c));
+
+    return 2 * votes > voters || (2 * votes == voters && (has_lowest || may_go_alone));
 }
 
 bool

@@ -3,9 +3,9 @@
  *
  * Only a majority changes ring entries, so the two sides of a partition cannot depose each other.
  * The voters are the nodes that own keys, dead ones included. Of two equal halves, the one with the
- * lowest id counts as the majority. Of two nodes, each does, unless a former voter is away. With
- * keys at level quorum, only the up to five voters of cluster/consensus.h count. A witness counts
- * while it is one of those.
+ * lowest id counts as the majority. Of two nodes, each does. With keys at level quorum, that holds
+ * only if no former voter is away, and only the up to five voters of cluster/consensus.h count. A
+ * witness counts while it is one of those.
  *
  * The nodes behind a partition are suspected one after the other, so "not suspected yet" proves
  * nothing. After each suspicion this node pings the voters and counts only those that answer.
