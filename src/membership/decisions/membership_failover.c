@@ -345,10 +345,12 @@ forget_step(struct membership *c, usec_t now)
         usec_t since = op->kind == RING_ENTRY_MEMBER && op->node != c->self.id
                            ? membership_gone_since(c, op->node, now)
                            : INT64_MAX;
+        bool is_overdue = since < now - after - restart_time(c, op->node);
+        bool keeps_place =
+            is_overdue && ((c->quorum->holds_ring && membership_stopped_stays(c, op->node, true)) ||
+                           (op->state == RING_REPLACED && joins_go_first(c)));
 
-        if ((since < now - after - restart_time(c, op->node) &&
-             !(c->quorum->holds_ring && membership_stopped_stays(c, op->node, true))) ||
-            (since < now && entry_is_needless(c, op))) {
+        if ((is_overdue && !keeps_place) || (since < now && entry_is_needless(c, op))) {
             (void)membership_list_put(c, &gone, op->node);
         }
     }
