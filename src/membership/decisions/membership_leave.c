@@ -454,7 +454,7 @@ membership_leave_has_handed_over(const struct membership *c)
     }
     return c->life->stage > STOP_ANNOUNCED && c->deadline->noted == 0 && !v->has_missed &&
            !c->anti_entropy->misses_some && membership_others_serve(c) &&
-           !copies_are_due(c);
+           !copies_are_due(c) && !c->leave->leaves_orphans;
 }
 
 static void
@@ -590,6 +590,7 @@ membership_leave_step(struct membership *c, usec_t now)
     if (c->life->has_left) {
         return;
     }
+    c->leave->leaves_orphans |= c->view->orphans;
     if (c->life->stage == STOP_ANNOUNCED) {
         announced_step(c, now);
     } else {

@@ -30,6 +30,7 @@
 struct membership_leave {
     bool offers_last;    /* it offers records that no other node may have */
     bool offers_dropped; /* ... or those that a replica has missed */
+    bool leaves_orphans; /* some keys have had no serving owner, so their next one may lack them */
     unsigned others;     /* nodes that had announced a stop at the last check */
     unsigned polls;      /* times the other nodes were polled since */
     unsigned unanswered; /* answers that the last poll still lacks, */
