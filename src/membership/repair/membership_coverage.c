@@ -187,6 +187,9 @@ membership_coverage_on_view(const struct membership *c, struct view *v)
     const struct membership_lapse *uncovered = &c->coverage->uncovered;
     bool serves = view_is_serving(v);
     bool gets_in_sync = !uncovered->is_open && c->view->degraded_at != 0;
+    /* A node that still serves in an epoch after this node's start has had all that it knew. */
+    const struct ring_entry *own = membership_self_entry(c);
+    bool is_current = membership_is_voted(c) && own && own->run == c->self.nonce;
 
     for (struct view_node *n = v->node; n < v->node + v->count; n++) {
         uint64_t is = n->info.nonce + (uint64_t)n->entry_stamp;
@@ -195,7 +198,8 @@ membership_coverage_on_view(const struct membership *c, struct view *v)
         n->known_as = serves && !n->serving    ? 0
                       : serves && gets_in_sync ? is
                                                : node_known_as(c, n->info.id);
-        n->has_stayed = (serves && n->serving && gets_in_sync) || node_has_stayed(c, v, n);
+        n->has_stayed = (n->serving && (serves ? gets_in_sync : is_current && n->known_as == is)) ||
+                        node_has_stayed(c, v, n);
         n->is_behind = n->known_as != is && (!serves || repair_is_owed(c, n));
         /* A node that has been dead since before this one left has handed nothing over. */
         if (n->is_behind && n->info.id != c->self.id && n->info.weight > 0 &&
