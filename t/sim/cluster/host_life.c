@@ -250,6 +250,9 @@ host_end(struct host *h, enum host_end how)
         host_dump_last(h, slice_of(mark.ptr, mark.len));
     }
     sim_need(h->ring.len == 0 || buf_add(&h->ring, mark.ptr, mark.len));
+    if (how == HOST_STOPS) { /* as in the daemon, the last snapshot precedes the flash file */
+        host_log_end(h, how, slice_of(mark.ptr, mark.len));
+    }
     host_flash_end(h, how);
     h->ops->end(h->ops->arg, h, h->has_left);
     h->running = false;

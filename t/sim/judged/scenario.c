@@ -538,7 +538,8 @@ scenario_draw(struct scenario *s, uint64_t seed, enum failure only, bool changes
             e->lead = e->is_audited ? 0 : (usec_t)rng_below(r, LEAD_MAX);
         }
         if (e->kind == FAILURE_VANISH) {
-            break; /* a change waits until a dead node is forgotten or superseded */
+            e->changes = 0; /* a change waits until a dead node is forgotten or superseded */
+            break;
         }
     }
     if (s->files == FILES_LOG && !scenario_is_outage(last->kind) &&
