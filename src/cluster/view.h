@@ -32,8 +32,8 @@ struct view_node {
                                        (membership_stand_in.h) */
     bool               is_behind;   /* they differ now, so it may lack what this node knew then,
                                        and this node's return has yet to repair that */
-    bool               has_stayed;  /* since they were last in sync, neither has restarted, and
-                                       this node has served in one ring */
+    bool               has_stayed;  /* since it last had all that this node knew, neither has
+                                       restarted, and this node has served in one ring */
     bool               is_unchanged; /* they are still those of complete_as */
     bool               has_served;  /* with this run and stamp, in every view since that ring */
     bool               is_superseded; /* it is dead and off the ring, and another node has brought
@@ -88,6 +88,7 @@ struct view_restored {
     uint64_t earlier_until; /* the highest version of START_EARLIER */
     bool is_open;           /* those above level one have had no verdict yet */
     bool has_handed_over;   /* the same, and its last run ended with a complete handover */
+    bool has_lost_place;    /* the ring has given its keys to others since that run */
     bool is_awaited;        /* another node may be hiding records until this one has compared */
     bool is_foreign;        /* the files were those of another cluster */
     bool marks;             /* it is about to resume, and hides the doubtful ones first */

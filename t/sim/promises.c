@@ -168,6 +168,11 @@ kinds_run(struct totals *sum)
         { FAILURES, 9302381, "locks follow a pause of the switch" },
         { FAILURES, 9460404, "a node takes over from one that gossip still shows as starting" },
         { FAILURES, 9461092, "a node that is cut off retries a held command on itself" },
+        { FAILURES, 9600186, "a node steps down while another one returns" },
+        { FAILURES, 9602248, "a node stops while its successor has yet to copy its keys" },
+        { FAILURES, 9602610, "remove_dead_after ends while new nodes join" },
+        { FAILURES, 9602921, "a node had lost its place before most others were lost" },
+        { FAILURES, 9603725, "one of two nodes is away, beside a former voter" },
     };
 
     family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURE_DEVICE_DRAIN, sum);

@@ -232,6 +232,23 @@ membership_start_question(const struct membership *c, usec_t now)
     };
 }
 
+/* Remembers that the ring has given this node's keys to others; its next join hides that. */
+static void
+place_follow(struct membership *c)
+{
+    const struct ring_entry *own = membership_self_entry(c);
+    const struct ring_entries *saved = c->saved->rings.used;
+    struct membership_start *s = c->start;
+
+    if (s->is_judged || s->has_lost_place) {
+        return;
+    }
+    own = ring_entries_count(c->ops) > 0 ? own : ring_entries_find(saved, c->self.id);
+    s->has_lost_place = !own || own->kind != RING_ENTRY_MEMBER || own->state == RING_REPLACED ||
+                        own->state == RING_JOINING;
+    c->out.view_stale |= s->has_lost_place;
+}
+
 struct start_answer
 membership_start_ask(struct membership *c, struct start_progress progress, usec_t now)
 {
@@ -241,6 +258,7 @@ membership_start_ask(struct membership *c, struct start_progress progress, usec_
     q.has_entry = q.has_place ? q.has_entry : membership_self_entry(c) != NULL;
     q.is_marked = progress.is_marked && (q.stage == START_ENTERED || c->start->has_marked);
     q.is_comparing = progress.is_comparing;
+    place_follow(c);
     others_describe(c, &q, now);
     struct start_answer a = start_plan_decide(&q);
 
@@ -337,6 +355,7 @@ membership_start_instruct(const struct membership *c, struct view *v)
     r->earlier_until = c->saved->run.hidden_until;
     r->is_awaited = hider_awaits_self(c, v);
     r->is_foreign = s->is_foreign;
+    r->has_lost_place = s->has_lost_place;
     r->marks = s->has_marked;
     r->awaited = s->awaited;
     r->hidden_until = s->hidden_until;

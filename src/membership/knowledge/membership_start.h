@@ -32,6 +32,7 @@ struct membership_start {
     /* The restored records. */
     enum start_worth worth[START_TIERS][START_LEVELS];
     bool shows_one, is_judged; /* as in struct start_question */
+    bool has_lost_place;
     struct view_awaited awaited;
     usec_t hidden_until; /* as in struct view_restored */
 };

@@ -81,7 +81,9 @@ last_run_worth(const struct view *v, struct slice key, uint64_t hash, enum write
     /* Every majority has one of so many successors, and all those that return have offered. */
     bool is_handed_over = v->restored.has_handed_over && 2 * s.count >= v->saved->replicas &&
                           of[WRITE_LEVEL_ALL] != START_HIDDEN;
-    bool is_lost = of[level] == START_IF_CONFIRMED && 2 * s.gone > v->saved->replicas;
+    /* Once the key has moved, any of the nodes that are gone may have been its replicas. */
+    bool is_lost = of[level] == START_IF_CONFIRMED &&
+                   (2 * s.gone > v->saved->replicas || v->restored.has_lost_place);
 
     return is_handed_over || is_lost ? START_IF_CONFIRMED : START_TO_VERIFY;
 }
