@@ -162,7 +162,8 @@ def process_without_its_cluster_grants_nothing():
                     [{("admin", b"")}, set(), set()], "only an operator can repair a gateway")
         with Node(0, *options, "-t", "1") as node:
             tap.ok(poll(lambda: rights(node, "shop") == OF_SHOP), "a lone node serves its tenants")
-            tap.is_(rights(node, "stray"), set(), "but cannot know what the cluster's others are")
+            tap.is_(rights(node, "stray"), writes(b"blog:k", b"wiki:k", b"other"),
+                    "another login gets only the keys that no tenant has")
             with connect(node, "stray") as conn:
                 tap.is_(conn.ask(b"get shop:k\r\n"), b"END\r\n", "their gets miss")
 

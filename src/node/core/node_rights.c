@@ -94,6 +94,7 @@ table_fill(struct node *n, struct node_rights_table *t)
         .is_revoked = r->is_revoked,
         .lacks_list = r->lacks_list,
         .is_region = SETTINGS_LIVE(s->cluster.region[0]) != '\0',
+        .is_filled = true,
     };
     t->is_isolated = r->is_isolated && settings_text(s, SETTING_pools_file, path)[0] != '\0' &&
                      (t->own == NULL || t->own->tenant_count > 0);

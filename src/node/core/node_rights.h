@@ -34,6 +34,7 @@ struct node_rights_table {
     bool is_revoked;                                  /* no live member asks for any pools */
     bool lacks_list;                                  /* a live member has no setting operators */
     bool is_region;                                   /* this process has the setting region */
+    bool is_filled;                                   /* false if out of memory */
     bool is_isolated; /* its file is for tenants, but it has not found its cluster */
 };
 

@@ -181,6 +181,19 @@ name_resolve(struct tenant *t, const struct slice *name)
     return is_login ? stranger_resolve(t) : TENANT_UNNAMED;
 }
 
+/* True if only the cluster's pools could still make a tenant of the login. May add limits. */
+static bool
+login_may_repair(struct tenant *t)
+{
+    if (t->state != TENANT_EARLY || t->forced.len > 0 || !t->table->is_filled) {
+        return false;
+    }
+    /* The known names include the tenants of all pools that this process has had. */
+    enum tenant_state state = stranger_resolve(t);
+
+    return state == TENANT_NONE || state == TENANT_EARLY;
+}
+
 static __attribute__((cold, noinline)) void
 tenant_resolve(struct tenant *t)
 {
@@ -190,6 +203,7 @@ tenant_resolve(struct tenant *t)
     enum tenant_state forced = name_resolve(t, &t->forced), login = name_resolve(t, &t->login);
 
     t->state = forced < login ? forced : login;
+    t->may_repair = login_may_repair(t);
     t->limit_count = t->state == TENANT_NAMED ? t->limit_count : 0;
     t->pools = t->limit_count > 0 ? t->limit[0].pools : t->table->in_force;
 }
@@ -201,6 +215,48 @@ tenant_state_of(const struct node *n, struct slice login, struct slice forced)
 
     tenant_resolve(&t);
     return t.state;
+}
+
+bool
+tenant_may_be_operator(const struct node *n, struct slice login, struct slice forced)
+{
+    struct tenant t = { .node = n, .login = login, .forced = forced };
+
+    tenant_resolve(&t);
+    return t.state == TENANT_NONE || t.may_repair;
+}
+
+/* True if a tenant or another region has a right to the key. p may be NULL. */
+static bool
+key_is_owned(const struct pools *p, struct slice key)
+{
+    if (p == NULL) {
+        return false;
+    }
+    unsigned id = pools_id_of(p, key);
+    bool is_owned = p->has_regions && p->region.right[id] != POOL_RIGHT_NONE;
+
+    for (unsigned i = 0; !is_owned && i < p->tenant_count; i++) {
+        is_owned = p->tenant[i].right[id] != POOL_RIGHT_NONE;
+    }
+    return is_owned;
+}
+
+bool
+tenant_may_use_unowned(const struct tenant *t, struct slice key)
+{
+    const struct node_rights_table *table = t->table;
+
+    /* Without pools of its own, the process cannot tell which keys belong to tenants. */
+    if (!t->may_repair || !table->knows_pools || table->own == NULL) {
+        return false;
+    }
+    bool is_owned = key_is_owned(table->own, key) || key_is_owned(table->in_force, key);
+
+    for (unsigned i = 0; !is_owned && i <= RIGHTS_NEWS_ASKED; i++) {
+        is_owned = key_is_owned(table->asked[i], key);
+    }
+    return !is_owned;
 }
 
 bool

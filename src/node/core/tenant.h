@@ -3,7 +3,8 @@
  *
  * A login that the setting operators names, here and at the members, has all rights. Any other has
  * what the pools give it. Only where no process has had that setting, a login that no pools have
- * ever named has all rights.
+ * ever named has all rights. A process that lacks its cluster cannot tell such a login from a
+ * tenant that only the cluster knows. So that login may only repair the process.
  *
  * A gateway may act as a tenant too; its clients then have only the rights that both have.
  * node/session/rights.h applies the rights to commands.
@@ -37,6 +38,7 @@ struct tenant {
     const struct node_rights_table *table; /* from which the rest follows */
     const struct pools *pools;             /* of the first limit, else those in force; or NULL */
     enum tenant_state state;
+    bool may_repair;       /* EARLY, but by all that this process knows, it is an operator */
     bool is_line_admitted; /* the current multiget, under this table: rights.c */
     uint8_t limit_count;   /* NAMED: at least 1, and the least right counts; else 0 */
     struct tenant_limit limit[2 * (RIGHTS_NEWS_ASKED + 2)];
@@ -54,6 +56,10 @@ struct slice tenant_of_gateway(const struct node *n);
 bool tenant_is_bypassed(const struct node *n);
 /* Returns the state that a client with these names has now. Any thread. */
 enum tenant_state tenant_state_of(const struct node *n, struct slice login, struct slice forced);
+/* True if this login has all rights, or may repair the process. Any thread. */
+bool tenant_may_be_operator(const struct node *n, struct slice login, struct slice forced);
+/* True if t may repair an isolated node, and that node's pools give the key to no tenant. */
+bool tenant_may_use_unowned(const struct tenant *t, struct slice key);
 /* True if a tenant of the pools in force lacks one of those rights. Slow. Any thread. */
 bool tenant_is_narrowed(const struct node *n, struct slice name);
 /* Follows a change of the rights. Returns t, or NULL if it has all rights. NULL is allowed. */

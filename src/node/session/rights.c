@@ -8,7 +8,9 @@
 #include "node/peer/peers.h"
 #include "proto/key_namespace.h"
 
-#define LONE_WAIT (5 * USEC_PER_SEC) /* after the first ring of a node that starts alone */
+#define LONE_WAIT   (5 * USEC_PER_SEC) /* after the first ring of a node that starts alone */
+/* A process that starts normally has its cluster's pools within this time. */
+#define REPAIR_WAIT (2 * USEC_PER_SEC)
 
 /* The open forms of the commands with CMD_TENANT_FORMS. */
 static const struct {
@@ -60,6 +62,57 @@ static bool
 keyless_is_open(const struct command *c)
 {
     return op_has(c->op, CMD_TENANT) || (op_has(c->op, CMD_TENANT_FORMS) && form_is_open(c));
+}
+
+/* True for the changes that can lead a process to its cluster, or make it log why they do not.
+ * Any other change would last, and could widen a right or harm the keys of the tenants. */
+static bool
+changes_are_repair(struct slice changes)
+{
+    for (struct slice change; (change = token_next(&changes)).len > 0;) {
+        if (!slice_is_listed(slice_before(change, '='), "join verbosity", ' ') &&
+            !slice_is(change, "cluster_encrypt=require")) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A client must not make the process read a file of seeds. */
+static bool
+seeds_name_file(struct slice seeds)
+{
+    while (seeds.len > 0 && !slice_starts(seeds, SLICE("file:"))) {
+        seeds = slice_from(seeds, 1);
+    }
+    return seeds.len > 0;
+}
+
+/* True if the client has a right to the command only because it may repair the process. */
+static bool
+command_is_repair(const struct client *d, const struct command *c)
+{
+    const struct worker *w = d->worker;
+
+    /* A node that loads its files has not looked for its cluster yet. */
+    if (!d->tenant->may_repair || !w->view || !w->peers || (w->observed & WORKER_RECOVERING) != 0) {
+        return false;
+    }
+    if (route_has_key(c)) {
+        return op_has(c->op, CMD_TENANT) && tenant_may_use_unowned(d->tenant, c->key);
+    }
+    if (c->op != OP_CONFIG && c->op != OP_CLUSTER) {
+        return c->op == OP_REFRESH_CERTS;
+    }
+    struct slice rest = c->args;
+    struct slice verb = token_next(&rest);
+
+    if (c->op == OP_CONFIG) {
+        return slice_is(verb, "sources") || (slice_is(verb, "set") && changes_are_repair(rest));
+    }
+    /* A gateway would pass these on to a node, with all rights. */
+    return !w->view->is_gateway && slice_is_listed(verb, "join forget", ' ') &&
+           !seeds_name_file(rest);
 }
 
 /* Also turns flush_all into the flush of the tenant's pools. */
@@ -127,6 +180,9 @@ command_admit(struct client *d, struct command *c, struct worker_mark *mark)
 {
     struct tenant *t = d->tenant;
 
+    if (t->may_repair && command_is_repair(d, c)) {
+        return true;
+    }
     if (!route_has_key(c)) {
         return keyless_admit(d, c);
     }
@@ -182,6 +238,13 @@ command_waits(const struct client *d, const struct command *c)
 
     if (d->tenant->state != TENANT_EARLY || !w->view || !w->peers) {
         return false;
+    }
+    bool has_just_started =
+        w->now - w->node->facts.start < REPAIR_WAIT || w->now - w->peers->ring_since < REPAIR_WAIT;
+
+    /* Otherwise, each start would let the cluster's tenants repair for a moment. */
+    if (has_just_started && command_is_repair(d, c)) {
+        return true;
     }
     return isolation_awaits_calls(w->view) && w->now - w->peers->ring_since < LONE_WAIT &&
            (route_has_key(c) || c->op == OP_FLUSH_ALL || !keyless_is_open(c));

@@ -6,6 +6,8 @@
  * open command with CMD_KEY needs the right to that key. The handler of any other one limits what
  * it shows or deletes.
  *
+ * A login that may repair the process can also run the few commands of command_is_repair().
+ *
  * All calls: the worker's thread, for a client with d->tenant. Tested in t/cluster/rights.py, and
  * by t/lib/split_input.h.
  */

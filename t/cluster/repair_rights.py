@@ -1,0 +1,134 @@
+#!/usr/bin/python3
+"""Without the setting operators, a login that is not known as a tenant can repair a process that
+lacks its cluster. It can do nothing else there."""
+
+import os
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import tap  # noqa: E402
+import tenants  # noqa: E402
+from cluster import Node, free_ports, poll  # noqa: E402
+from rights_site import ALL, Site, connect, rights, rights_of, users, writes  # noqa: E402
+
+SHOP, BLOG = "shop prefix=shop: users=shop\n", "blog prefix=blog: users=blog\n"
+USERS = users("root", "shop", "blog")
+OK = b"OK\r\n"
+NO_REPAIRS = (
+    b"config set operators=blog",
+    b"config set verbosity=0 operators=blog",
+    b"config set memory_limit=2m",
+    b"config set cluster_encrypt=accept",
+    b"config spread verbosity=0",
+    b"cluster join file:/dev/null",
+    b"cluster keys list",
+    b"cluster drain",
+    b"cache_memlimit 2",
+    b"stats reset",
+    b"watch rawcmds",
+)
+
+
+def lost(files, *args, **more):
+    """Starts a process with a seed that does not exist."""
+    seed = f"--join=127.0.0.1:{free_ports(1)[0]}"
+    options = f"--auth-file={files.users}", seed, "--gossip-profile=local", "-t1"
+    return Node(0, *options, *args, **more)
+
+
+def says(server, name, request):
+    with connect(server, name) as conn:
+        return conn.ask(request + b"\r\n")
+
+
+def repairs(server, name):
+    return says(server, name, b"config set verbosity=0") == OK
+
+
+def check_only_repairs(server, name):
+    admitted = [r for r in NO_REPAIRS if b"access denied" not in says(server, name, r)]
+    tap.is_(admitted, [], "all other changes are refused")
+
+
+def unknown_login_repairs_a_gateway_and_gains_nothing():
+    with Site(USERS, SHOP + BLOG, count=1) as s, tenants.files() as f:
+        f.users.write_text(USERS)
+        with lost(f, "--weight=0") as gateway, connect(gateway, "blog") as blog:
+            code, said = gateway.ctl("--user=root", "config", "set", "verbosity=0")
+            tap.ok(code == 0 and "magpiectl:" not in said, "magpiectl changes a setting", said)
+            check_only_repairs(gateway, "blog")
+            seeds = b"config set join=" + s.cluster.seeds(None).encode()
+            tap.is_(says(gateway, "root", seeds), OK, "the seeds are corrected")
+            tap.ok(poll(lambda: rights(gateway, "root") == ALL), "the operator has all rights")
+            tap.is_(rights_of(blog), writes(b"blog:k"), "the tenant has only its own")
+            tap.ok(b"denied" in blog.ask(seeds + b"\r\n"), "and can no longer repair")
+
+
+def unknown_login_repairs_a_node_and_reads_no_key_of_a_tenant():
+    with Site(USERS, SHOP, count=1) as s, tenants.files(SHOP) as f:
+        f.users.write_text(USERS)
+        with lost(f, f"--pools-file={f.pools}") as node, connect(node, "root") as root:
+            tap.ok(poll(lambda: root.set(b"page", b"1") == b"STORED\r\n"), "it writes other keys")
+            tap.ok(("r", b"shop:k") in rights(node, "shop"), "the tenant has a key")
+            said = root.ask(b"get page shop:k\r\n", b"END\r\n")
+            tap.is_(said, b"VALUE page 0 1\r\n1\r\nEND\r\n", "that key misses for the login")
+            said = root.ask(b"lru_crawler metadump all\r\n", b"END\r\n")
+            tap.ok(b"shop" not in said, "and is not listed", said)
+            said = root.set(b"shop:k", b"y"), says(node, "shop", b"mg shop:k v s")
+            tap.ok(b"ERROR" in said[0] and said[1].startswith(b"VA 1"), "nor written", said)
+            check_only_repairs(node, "root")
+            join = b"cluster join " + s.cluster.seeds(None).encode()
+            tap.ok(b"denied" in says(node, "shop", join), "the tenant cannot repair")
+            tap.is_(says(node, "root", join), OK, "the other login can")
+            tap.ok(poll(lambda: rights(node, "root") == ALL), "and has all rights in the cluster")
+
+
+def former_tenant_cannot_repair_after_a_restart():
+    with tenants.files(SHOP + BLOG) as f:
+        f.users.write_text(USERS)
+        options = f"--pools-file={f.pools}", f"--data-dir={f.folder}/data", "--node-id=n"
+        for pools in SHOP + BLOG, SHOP, "":
+            f.change(pools)
+            with lost(f, *options) as node:
+                tap.ok(poll(lambda n=node: repairs(n, "root")), f"{pools!r}: the operator repairs")
+                tap.is_([repairs(node, "shop"), repairs(node, "blog")], [False] * 2, "no tenant")
+                if not pools:
+                    tap.is_(rights(node, "root"), set(), "an empty file opens no key")
+
+
+def settings_of_a_gateway_exclude_logins_from_repairs():
+    with tenants.files(SHOP) as f:
+        f.users.write_text(USERS)
+        for option, wanted in (
+            (f"--pools-file={f.pools}", ["root", "blog"]),
+            ("--operators=root", ["root"]),
+            ("--tenant=shop", []),
+        ):
+            with lost(f, "--weight=0", option) as gateway:
+                found = [name for name in ("root", "shop", "blog") if repairs(gateway, name)]
+                tap.is_(found, wanted, option.split("=")[0])
+
+
+def tenant_cannot_repair_a_gateway_that_starts_normally():
+    with Site(USERS, SHOP, count=1) as s:
+        s.cluster.pause(0)
+        with s.cluster.gateway(f"--auth-file={s.folder}/users0") as gateway:
+            with connect(gateway, "shop") as shop:
+                shop.send(b"config set verbosity=0\r\n")
+                s.cluster.resume(0)
+                tap.ok(b"denied" in shop.ask(b""), "the command waits for the cluster's pools")
+
+
+if __name__ == "__main__":
+    os.environ["CACHE_PASSWORD"] = "pw"
+    tap.run(
+        [
+            unknown_login_repairs_a_gateway_and_gains_nothing,
+            unknown_login_repairs_a_node_and_reads_no_key_of_a_tenant,
+            former_tenant_cannot_repair_after_a_restart,
+            settings_of_a_gateway_exclude_logins_from_repairs,
+            tenant_cannot_repair_a_gateway_that_starts_normally,
+        ]
+    )
