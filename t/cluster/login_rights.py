@@ -209,6 +209,23 @@ def tenant_leaves_connections_to_others():
                 "an operator also does when the tenants have all they can get")
 
 
+def room_is_kept_only_for_users_that_exist():
+    for names, pools, wanted, reason in (
+            (("root", "shop"), SHOP, 86, "a sole tenant leaves four to the operator"),
+            (("root", "shop", "stray"), SHOP + BLOG, 86, "a tenant needs a login and a pool"),
+            (("shop",), SHOP, 90, "without an operator, it has all")):
+        with tenants.files(pools) as f, contextlib.ExitStack() as held:
+            f.users.write_text(users(*names))
+            node = held.enter_context(Node(0, *f.options, "--operators=root", "-c", "90"))
+
+            def logs_in(name, node=node, held=held):
+                return held.enter_context(node.conn()).ask(login(b"pw", name)) == b"STORED\r\n"
+
+            tap.ok(all(logs_in(b"shop") for _ in range(wanted)), reason)
+            if "root" in names:
+                tap.is_([logs_in(b"shop"), logs_in(b"root")], [False, True], "the rest is kept")
+
+
 def config_check_names_logins():
     with tenants.files(SHOP) as f, Node(0) as node:
         f.users.write_text("#old:pw\n" + users("root", "shop", "stray"))
@@ -228,4 +245,4 @@ if __name__ == "__main__":
              files_remember_tenants, lost_file_of_names_is_written_again,
              process_without_its_cluster_grants_nothing,
              removed_user_loses_connections_and_streams, tenant_leaves_connections_to_others,
-             config_check_names_logins])
+             room_is_kept_only_for_users_that_exist, config_check_names_logins])

@@ -1,11 +1,12 @@
 #include "node/auth/login_check.h"
 #include "node/core/conn_table.h"
 #include "node/core/tenant.h"
+#include "settings/login_names.h"
 
 #include <stdlib.h>
 
-#define OWN_TO_FREE 8 /* so a single tenant can have 88 % of max_connections */
-#define RESERVED    4 /* connections that all tenants together leave to other users */
+#define OWN_TO_FREE 8 /* so one of several tenants can have 88 % of max_connections */
+#define RESERVED    4 /* connections that all tenants together leave to operators */
 
 static void
 refusal_note(struct worker *w, const struct conn_addr *from, enum auth_verdict verdict,
@@ -66,20 +67,72 @@ login_check(struct client *d, struct slice name, struct slice password)
     return login_conclude(d, verdict, name);
 }
 
-/* True if a tenant has so many connections that the free ones are for other users. This is the
+/* The kinds of clients that can connect here, besides one login. */
+struct other_users {
+    bool has_tenant;
+    bool has_operator;
+};
+
+static struct other_users
+other_users_find(const struct node *n, struct slice name)
+{
+    const struct node_rights_table *t = node_rights_table(n);
+    struct slice rest = login_names_text(auth_users(n->auth));
+    struct other_users ret = { .has_operator = !node_requires_login(n) };
+    struct login_name user;
+
+    if (auth_get_lookup(n->auth) != NULL) { /* an external database does not list its users */
+        const struct pools *p = t->in_force != NULL ? t->in_force : t->own;
+
+        return (struct other_users){ p != NULL && p->tenant_count > 1, true };
+    }
+    while (!(ret.has_tenant && ret.has_operator) && login_names_take_listed(&rest, &user)) {
+        if (slice_eq(user.name, name)) {
+            continue;
+        }
+        if (tenant_may_be_operator(n, user.name, SLICE(""))) {
+            ret.has_operator = true;
+        } else if (!ret.has_tenant) {
+            enum tenant_state state = tenant_state_of(n, user.name, SLICE(""));
+
+            ret.has_tenant = state == TENANT_NAMED ||
+                             (state == TENANT_EARLY && pools_find_tenant(t->own, user.name));
+        }
+    }
+    return ret;
+}
+
+/* Counts the connection that logs in as free. */
+static int64_t
+free_connections(const struct node *n, int64_t limit)
+{
+    int64_t free = limit - metric_get(&n->shared, M_CURR_CONNS) + 1;
+
+    for (unsigned i = 0; i < n->worker_count; i++) {
+        free -= metric_get(&n->workers[i]->metrics, M_CURR_CONNS);
+    }
+    return free;
+}
+
+/* True if a tenant must leave the free connections to other users. Tenants share them by the
  * dynamic threshold of Choudhury and Hahne (1998), by which some stay free. */
 static bool
 has_too_many(const struct node *n, struct slice name)
 {
-    int64_t free = SETTINGS_LIVE(n->settings->net.max_connections);
+    int64_t limit = SETTINGS_LIVE(n->settings->net.max_connections);
+    int64_t reserved = limit / 16 < RESERVED ? limit / 16 : RESERVED;
+    int64_t free = free_connections(n, limit);
+    int64_t own = conn_table_count_user(n->conns, name);
 
-    free -= free / 16 < RESERVED ? free / 16 : RESERVED;
-    free -= metric_get(&n->shared, M_CURR_CONNS) - 1; /* without the one that logs in */
-    for (unsigned i = 0; i < n->worker_count; i++) {
-        free -= metric_get(&n->workers[i]->metrics, M_CURR_CONNS);
+    /* Most logins end here, before the search through all users. */
+    if (own < OWN_TO_FREE * (free - reserved) ||
+        tenant_may_be_operator(n, name, tenant_of_gateway(n))) {
+        return false;
     }
-    return conn_table_count_user(n->conns, name) >= OWN_TO_FREE * free &&
-           tenant_state_of(n, name, tenant_of_gateway(n)) != TENANT_NONE;
+    struct other_users others = other_users_find(n, name);
+
+    free -= others.has_operator ? reserved : 0;
+    return others.has_tenant ? own >= OWN_TO_FREE * free : others.has_operator && free <= 0;
 }
 
 enum reply_code
