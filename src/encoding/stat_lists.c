@@ -113,7 +113,7 @@ stat_lists_join(struct slice commands, struct slice *replies, enum stat_lists_hi
         }
         struct slice last = slice_take(replies, '\n');
 
-        out->len = slice_is(last, "END\r") ? out->len : before;
+        out->len = slice_is_listed(last, "END\r OK\r RESET\r", ' ') ? out->len : before;
         if (out->len == start) {
             *replies = slice_take(&last, '\r');
             return ERR_DENIED;

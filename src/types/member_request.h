@@ -7,6 +7,7 @@
 #include "base/clock.h"
 
 #define MEMBER_REQUEST_TIMEOUT (2 * USEC_PER_SEC) /* for connecting and all replies together */
+#define MEMBER_REQUEST_FULL    "full "            /* precedes the commands of "stats member" */
 
 /* Starts zeroed.  The caller frees the buffers. */
 struct member_request {

@@ -142,11 +142,64 @@ def witness_follows_the_logins_of_a_running_cluster():
         tap.ok(serves(witness), "it opens again")
 
 
+def verbs_ask_a_witness_without_users_through_the_node():
+    users = write("users", "app:secret\nshop:secret\n")
+    pools = write("pools", "shop prefix=shop: users=shop\n")
+    os.environ["CACHE_PASSWORD"] = "secret"
+    with (
+        Cluster(2, "-t1", auth_file=users, pools_file=pools, login=LOGIN) as c,
+        witness_of(c, "--node-id=third", "--gossip-profile=local") as witness,
+        c.gateway("-Y", users) as gateway,
+        c.gateway("-Y", users, "--key-prefix=other:") as prefixed,
+    ):
+        tap.ok(has_met_logins(witness), "the witness refuses clients")
+        for server in c.node(0), gateway, prefixed:
+            tap.is_(server.ctl("--user=app", "sync-status", "--wait=30")[0], 0, "it is a member")
+        with c.conn() as conn:
+            for i in range(50):
+                conn.set(b"private:%d" % i, b"x" * 100)
+        for words, wanted in (
+            ("prefixes --json", '"private:'),
+            ("stats --all", "third"),
+            ("stats slow --all", "third"),
+            ("stats history 1 --all", "third"),
+            ("stats reset --all", ""),
+            ("stats detail on --all", ""),
+            ("stats detail dump --all", ""),
+            ("config get threads --all", "third"),
+            ("config set slow_log=1s --all", "third"),
+            ("top --count=1", "3 of 3 nodes answer"),
+            ("pools", "shop"),
+            ("gateways", "127.0.0.1"),
+        ):
+            said = [s.ctl("--user=app", *words.split()) for s in (c.node(0), gateway, prefixed)]
+            failed = [one for one in said if one[0] != 0 or wanted not in one[1]]
+            tap.ok(not failed and SHUT.decode() not in str(said), words, failed)
+        said = c.node(0).ctl("--user=app", "config", "diff", "--all")
+        tap.is_(said, (0, "no differences: 3 nodes\n"), "config diff --all")
+        own = [s.ctl("--user=app", "prefixes", "--json")[1] for s in (c.node(0), gateway)]
+        tap.ok(all('"key":"private:' in text for text in own), "prefixes has the keys", own)
+        code, said = gateway.ctl("--user=shop", "prefixes", "--json")
+        tap.ok(code == 0 and "private" not in said, "but not for a tenant", said)
+        for words in "stats reset --all", "config get threads --all":
+            code, said = gateway.ctl("--user=shop", *words.split())
+            tap.ok(code == 3 and "denied" in said, f"a tenant is refused {words}", said)
+        line = b"stats member " + c.node(1).cluster()["self"].encode() + b" full "
+        for commands in b"stats detail dump", b"config set verbosity=1", b"stats history 1\rx":
+            said = c.node(0).once(line + commands + b"\r\n")
+            tap.ok(b"CLIENT_ERROR" in said, f"{commands} is not passed on", said)
+        code, said = c.node(0).ctl("--user=shop", "remove-node", "third")
+        tap.ok(code == 3 and witness.proc.poll() is None, "a tenant cannot remove it", said)
+        tap.is_(c.node(0).ctl("--user=app", "remove-node", "third")[0], 0, "an operator can")
+        tap.is_(witness.proc.wait(DEADLINE), 0, "the witness leaves")
+
+
 if __name__ == "__main__":
     program_exists()
     tap.run(
         [
             witness_without_users_refuses_clients_at_all_times,
             witness_follows_the_logins_of_a_running_cluster,
+            verbs_ask_a_witness_without_users_through_the_node,
         ]
     )

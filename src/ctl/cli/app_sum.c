@@ -9,12 +9,6 @@
 #define TIME_MAX    24 /* bytes of a duration as text */
 #define ROOT_WEIGHT 3
 
-err_t
-app_sum_ask(struct text_client *l, struct buf *ret, struct err_detail *d)
-{
-    return stat_query_try(l, "stats apps", ret, d);
-}
-
 /* Merges a delay into the list, which has one struct app_sum_delay for each name. */
 static void
 delay_add(struct buf *list, const struct listed_member *entry, const char *server)
@@ -89,7 +83,7 @@ sum_make(const struct member_poll *poll, bool is_new, struct app_sum *ret)
         }
     }
     if (asks_gateway && ret->answered == 0 && !stat_query_ask(poll->link, "stats", &own, NULL) &&
-        !app_sum_ask(poll->link, &own, NULL)) {
+        !stat_query_try(poll->link, "stats apps", &own, NULL)) {
         ret->connections = 0;
         ret->is_of_gateway = server_add(ret, &delays, poll->link->address, stat_query_of(&own), 1);
     }

@@ -28,9 +28,7 @@ struct app_sum {
     uint64_t longest_us;        /* of all delays */
 };
 
-/* Appends a server's "stats apps", if it has that. Any thread. */
-MUST_CHECK err_t app_sum_ask(struct text_client *l, struct buf *ret, struct err_detail *d);
-/* Adds up a poll in which each `first` has the rows of "stats" and of app_sum_ask(). */
+/* Adds up a poll in which each `first` has the rows of "stats" and "stats apps". */
 void app_sum_of_poll(const struct member_poll *poll, struct app_sum *ret);
 /* Runs such a poll. The caller sets its link, connector and cluster. */
 void app_sum_fetch(struct member_poll *poll, struct app_sum *ret);

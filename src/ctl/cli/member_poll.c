@@ -10,6 +10,7 @@
 
 #define THREADS_MAX 64                          /* and as many connections */
 #define SHUT        "SERVER_ERROR this witness" /* starts the reply WITNESS_SHUT */
+#define BAD_FORMAT  "CLIENT_ERROR bad command line format"
 
 struct run {
     const struct member_poll *poll;
@@ -31,7 +32,7 @@ commands_ask(const struct member_poll *p, struct text_client *l, struct member_r
 
     for (struct slice one; !e && (one = stat_lists_next(&rest)).len > 0;) {
         size_t before = r->first.len;
-        char line[64];
+        char line[256];
 
         snprintf(line, sizeof line, "%.*s", (int)one.len, one.ptr);
         e = stat_lists_write_heading(one, &r->first) ? stat_query_ask(l, line, &r->first, &r->why)
@@ -56,9 +57,35 @@ member_is_cut_off(const struct member_poll *p, const struct listed_member *m)
 static bool
 server_asks(const struct member_poll *p, const struct member_reply *r)
 {
-    return !p->ask && !r->is_self && !r->is_skipped && !r->is_refused &&
-           slice_is(stat_rows_find(p->cluster, "asks_members"), "yes") &&
-           !member_is_cut_off(p, &r->member);
+    if (p->ask || r->is_self || r->is_skipped || r->is_refused) {
+        return false;
+    }
+    /* A member that is dead for the server may be on the other side of a split. */
+    if (member_is_cut_off(p, &r->member) || (p->is_full && member_list_is_down(&r->member))) {
+        return false;
+    }
+    /* A witness has no keys that a gateway could leave out. */
+    if (p->server_filters && !member_list_is_witness(&r->member)) {
+        return false;
+    }
+    return stat_rows_says(p->cluster, "asks_members", "yes");
+}
+
+/* Finds out whether the server is a gateway that gives other rights or other keys than a node. */
+static err_t
+server_check_filter(const struct member_poll *p, bool counts_prefix, bool *ret,
+                    struct err_detail *d)
+{
+    struct buf rows = { 0 };
+    err_t e = stat_rows_says(p->cluster, "gateway", "yes")
+                  ? stat_query_ask(p->link, "stats settings all", &rows, d)
+                  : ERR_OK;
+    bool has_prefix = stat_rows_find(stat_query_of(&rows), "key_prefix").len > 0;
+    bool has_tenant = stat_rows_find(stat_query_of(&rows), "tenant").len > 0;
+
+    *ret = !e && (has_tenant || (has_prefix && counts_prefix));
+    buf_free(&rows);
+    return e;
 }
 
 /* Reads the reply to one "stats member".  Fails only if the link does. */
@@ -77,8 +104,12 @@ server_read(const struct member_poll *p, struct member_reply *r, struct err_deta
         text_client_unread(p->link, line);
         return stat_query_read(p->link, "stats member", &r->first, d);
     }
-    if (line.len > sizeof SHUT && memcmp(line.ptr, SHUT, sizeof SHUT - 1) == 0) {
-        r->is_refused = true; /* that says nothing about the member */
+    /* These say nothing about the member.  0.5.0 knows no full replies. */
+    if (slice_starts(line, SLICE(SHUT)) || slice_starts(line, SLICE(BAD_FORMAT))) {
+        r->is_refused = true;
+    } else if (line.len <= word && p->is_full) {
+        r->error = err_set(&r->why, ERR_UNKNOWN, "%s does not support \"%s\"", r->client,
+                           commands_of(p, r));
     } else if (line.len <= word) {
         r->error = err_set(&r->why, ERR_UNKNOWN, "%s runs an older release", r->name);
     } else {
@@ -96,7 +127,8 @@ server_fetch(const struct member_poll *p, struct err_detail *d)
 
     for (const struct member_reply *r = p->reply; !e && r < p->reply + p->count; r++) {
         if (server_asks(p, r) &&
-            !buf_printf(&lines, "stats member %.*s %s\r\n", (int)r->member.id.len, r->member.id.ptr,
+            !buf_printf(&lines, "stats member %.*s %s%s\r\n", (int)r->member.id.len,
+                        r->member.id.ptr, p->is_full ? MEMBER_REQUEST_FULL : "",
                         commands_of(p, r))) {
             e = err_set(d, ERR_NOMEM, "out of memory");
         }
@@ -112,6 +144,23 @@ server_fetch(const struct member_poll *p, struct err_detail *d)
     }
     buf_free(&lines);
     return e;
+}
+
+/* Leaves the members to their client ports if the server fails. */
+static void
+server_fetch_full(struct member_poll *p)
+{
+    struct err_detail ignored;
+
+    if (!server_check_filter(p, true, &p->server_filters, &ignored) && !server_fetch(p, &ignored)) {
+        return;
+    }
+    (void)!text_client_reopen(p->link, NULL);
+    for (struct member_reply *r = p->reply; r < p->reply + p->count; r++) {
+        r->is_refused = true;
+        r->first.len = 0;
+        r->why.text[0] = '\0';
+    }
 }
 
 static void
@@ -197,6 +246,12 @@ member_poll_is_down(const struct member_reply *r)
     return !r->is_self && member_list_is_down(&r->member);
 }
 
+bool
+member_poll_is_shut(const struct member_reply *r)
+{
+    return r->error && member_list_is_witness(&r->member) && strstr(r->why.text, SHUT) != NULL;
+}
+
 err_t
 member_poll_run(struct member_poll *p, struct err_detail *d)
 {
@@ -223,8 +278,13 @@ member_poll_run(struct member_poll *p, struct err_detail *d)
         has_self = has_self || r->is_self;
         r->is_skipped = p->skips(r);
     }
-    err_t e = p->ask ? ERR_OK : server_fetch(p, d);
+    err_t e = ERR_OK;
 
+    if (p->is_full) {
+        server_fetch_full(p);
+    } else if (!p->ask) {
+        e = server_fetch(p, d);
+    }
     if (!e) {
         replies_fetch(p);
     }
@@ -234,17 +294,8 @@ member_poll_run(struct member_poll *p, struct err_detail *d)
 err_t
 member_poll_run_for_keys(struct member_poll *p, struct err_detail *d)
 {
-    struct buf rows = { 0 };
-    err_t e = ERR_OK;
+    err_t e = server_check_filter(p, !p->ignores_key_prefix, &p->is_of_gateway, d);
 
-    if (slice_is(stat_rows_find(p->cluster, "gateway"), "yes")) {
-        e = stat_query_ask(p->link, "stats settings all", &rows, d);
-        bool has_prefix = stat_rows_find(stat_query_of(&rows), "key_prefix").len > 0;
-
-        p->is_of_gateway = !e && (stat_rows_find(stat_query_of(&rows), "tenant").len > 0 ||
-                                  (has_prefix && !p->ignores_key_prefix));
-    }
-    buf_free(&rows);
     p->cluster = p->is_of_gateway ? SLICE("") : p->cluster;
     return e ? e : member_poll_run(p, d);
 }
@@ -268,7 +319,6 @@ member_poll_fini(struct member_poll *p)
 {
     for (size_t i = 0; i < p->count; i++) {
         buf_free(&p->reply[i].first);
-        buf_free(&p->reply[i].second);
     }
     free(p->reply);
     p->reply = NULL;

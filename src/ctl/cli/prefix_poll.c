@@ -6,24 +6,26 @@
 #include <stdio.h>
 
 #define COUNT_TIMEOUT (2 * USEC_PER_SEC)
+#define COMMAND       "stats prefixes"
+
+/* True if the server does not know the command.  memcached's list is empty. */
+static bool
+reply_is_unsupported(const struct member_reply *r)
+{
+    return r->error == ERR_UNKNOWN || (!r->error && stat_lists_find(&r->first, COMMAND).len == 0);
+}
 
 static err_t
-member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
+unsupported_set(const struct member_reply *r, struct err_detail *d)
 {
-    err_t e = stat_query_ask(l, "stats prefixes", &r->first, &r->why);
-
-    (void)p;
-    if (e == ERR_UNKNOWN || (!e && r->first.len == 0)) { /* memcached's list is empty */
-        return err_set(&r->why, ERR_DENIED, "%s runs a release without \"stats prefixes\"",
-                       l->address);
-    }
-    return e;
+    return err_set(d, ERR_DENIED, "%s runs a release without \"" COMMAND "\"", r->client);
 }
 
 /* Returns false if out of memory. */
 static bool
-poll_add(struct prefix_poll *p, const struct member_reply *r)
+poll_add(struct prefix_poll *p, struct member_reply *r)
 {
+    r->error = reply_is_unsupported(r) ? unsupported_set(r, &r->why) : r->error;
     err_t e = r->error ? r->error : prefix_report_add(&p->report, stat_query_of(&r->first));
     const char *why = r->error ? r->why.text : "its reply is malformed";
     size_t len = strlen(r->name);
@@ -42,11 +44,14 @@ prefix_poll_run(struct prefix_poll *p, struct subcommand_call *c, struct slice c
                                 .timeout = timeout,
                                 .cluster = cluster,
                                 .skips = member_poll_is_down,
-                                .ask = p->only_counts ? NULL : member_ask,
-                                .commands = "stats prefixes" };
+                                .commands = COMMAND,
+                                .is_full = !p->only_counts };
     err_t e = member_poll_run(&poll, d);
     bool ok = true;
 
+    if (cluster.len == 0 && poll.count > 0 && reply_is_unsupported(poll.reply)) {
+        e = unsupported_set(poll.reply, d);
+    }
     for (size_t i = 0; !e && ok && i < poll.count; i++) {
         ok = poll.reply[i].is_skipped || poll_add(p, &poll.reply[i]);
     }

@@ -10,7 +10,7 @@
 
 /* Starts zeroed. */
 struct prefix_poll {
-    bool only_counts; /* only totals are needed, so a server with -X may ask the members */
+    bool only_counts; /* only totals are needed, and no keys */
     struct prefix_report report;
     unsigned asked;     /* nodes; those that report.nodes lacks are in `missing` */
     struct buf missing; /* a line "NAME: reason" for each */

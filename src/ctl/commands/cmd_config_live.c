@@ -20,8 +20,9 @@
 
 #define ASK_EVERY (20 * USEC_PER_MSEC)
 #define ADOPTION_MAX (10 * USEC_PER_SEC) /* of the wait for the cluster */
+#define VALUES "stats settings all"
+#define SOURCES "config sources" /* 0.1.0 lacks it */
 
-/* A reply has the values as its first rows, and their sources as its second; 0.1.0 has none. */
 struct members {
     struct member_poll poll;
     struct buf         cluster; /* rows of "stats cluster"; empty without --all */
@@ -44,20 +45,38 @@ member_is_gone(const struct member_reply *one)
     return slice_is(one->member.state, "left") || member_list_is_replaced(&one->member);
 }
 
-static err_t
-member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *one)
+static struct slice
+member_sources(const struct member_reply *one)
 {
-    err_t e = stat_query_ask(l, "stats settings all", &one->first, &one->why);
+    return stat_lists_find(&one->first, SOURCES);
+}
 
-    (void)p;
-    if (!e && stat_rows_find(stat_query_of(&one->first), "memory_limit").len == 0) {
-        e = err_set(&one->why, ERR_DENIED, "%s is not a Magpie node", l->address);
+/* Marks the replies of other servers as errors.  Fails if there is only one such server, or if the
+ * client has no right to the sources. */
+static err_t
+replies_check(struct member_poll *p, struct err_detail *d)
+{
+    bool lacks_sources = false;
+
+    for (struct member_reply *one = p->reply; one < p->reply + p->count; one++) {
+        if (one->error || one->is_skipped) {
+            continue;
+        }
+        if (stat_rows_find(stat_lists_find(&one->first, VALUES), "memory_limit").len == 0) {
+            one->error = err_set(&one->why, ERR_DENIED, "%s is not a Magpie node", one->client);
+            one->first.len = 0;
+        } else if (member_sources(one).len == 0 && !member_list_is_witness(&one->member)) {
+            lacks_sources = true;
+        }
     }
-    if (!e && (e = stat_query_ask(l, "config sources", &one->second, &one->why)) == ERR_UNKNOWN) {
-        e = ERR_OK;
+    if (p->cluster.len == 0 && p->reply->error) {
+        return err_set(d, p->reply->error, "%s", p->reply->why.text);
     }
-    one->first.len = e ? 0 : one->first.len;
-    return e;
+    struct buf rows = { 0 };
+    err_t e = lacks_sources ? stat_query_ask(p->link, SOURCES, &rows, d) : ERR_OK;
+
+    buf_free(&rows);
+    return e == ERR_DENIED ? e : ERR_OK;
 }
 
 static int
@@ -77,12 +96,14 @@ members_ask(struct subcommand_call *c, struct members *m, struct err_detail *d)
 
     m->poll = (struct member_poll){ .link = &c->link, .connector = &c->members,
                                     .timeout = c->link.timeout, .skips = member_is_gone,
-                                    .ask = member_ask, .cluster = stat_query_of(&m->cluster) };
+                                    .commands = VALUES "," SOURCES, .is_full = true,
+                                    .cluster = stat_query_of(&m->cluster) };
     if (!e && slice_is(stat_rows_find(m->poll.cluster, "phase"), "joining")) {
         return err_set(d, ERR_DENIED,
                        "the node has not joined its cluster yet, use --all on another node");
     }
     e = e ? e : member_poll_run(&m->poll, d);
+    e = e ? e : replies_check(&m->poll, d);
     if (!e) {
         qsort(m->poll.reply, m->poll.count, sizeof *m->poll.reply, member_compare);
     }
@@ -96,7 +117,7 @@ members_ask(struct subcommand_call *c, struct members *m, struct err_detail *d)
 static bool
 member_value(const struct member_reply *one, const struct setting *row, struct slice *ret)
 {
-    struct slice rest = stat_query_of(&one->first), name;
+    struct slice rest = stat_lists_find(&one->first, VALUES), name;
     const char *alias = settings_alias(row);
 
     while (stat_rows_next(&rest, &name, ret)) {
@@ -110,7 +131,7 @@ member_value(const struct member_reply *one, const struct setting *row, struct s
 static struct slice
 member_source(const struct member_reply *one, const struct setting *row)
 {
-    struct slice source = stat_rows_find(stat_query_of(&one->second), row->name);
+    struct slice source = stat_rows_find(member_sources(one), row->name);
 
     return source.len > 0 ? source : SLICE("-");
 }
@@ -119,7 +140,7 @@ member_source(const struct member_reply *one, const struct setting *row)
 static bool
 member_asks(const struct member_reply *one, const struct setting *row, struct slice *ret)
 {
-    struct slice rest = stat_query_of(&one->second);
+    struct slice rest = member_sources(one);
     char wanted[80];
 
     snprintf(wanted, sizeof wanted, "%s:asks", row->name);
@@ -214,7 +235,7 @@ line_add(struct text_table *t, const struct member_reply *one, const struct sett
          bool has_agreement)
 {
     const char *when = has_agreement && settings_cluster_has(row) ? "all nodes" : "at once";
-    bool is_live = row->when == SETTING_WHEN_LIVE && one->second.len > 0;
+    bool is_live = row->when == SETTING_WHEN_LIVE && member_sources(one).len > 0;
     struct slice value;
 
     if (!member_value(one, row, &value)) {
@@ -388,9 +409,9 @@ changes_send(struct text_client *l, const char *verb, const char *changes, uint6
     return e;
 }
 
-/* Polls until the server has asked every other member; each has a timeout there. */
-static err_t
-outcome_wait(struct text_client *l, uint64_t ticket, struct buf *ret, struct err_detail *d)
+err_t
+cmd_config_live_outcome(struct text_client *l, uint64_t ticket, struct buf *ret,
+                        struct err_detail *d)
 {
     char line[64];
 
@@ -508,7 +529,7 @@ cmd_config_live_set(struct subcommand_call *c, enum subcommand_exit *ret, struct
 
     e = e ? e : text_client_reopen(&c->link, d);
     e = e ? e : changes_send(&c->link, spreads ? "spread" : "set", changes.ptr, &ticket, d);
-    e = e || !spreads ? e : outcome_wait(&c->link, ticket, &outcome, d);
+    e = e || !spreads ? e : cmd_config_live_outcome(&c->link, ticket, &outcome, d);
     if (!e) {
         e = outcome_is_good(stat_query_of(&outcome)) ? adoption_wait(c, &m, wanted, d)
                                                      : members_ask(c, &m, d);

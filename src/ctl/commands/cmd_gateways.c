@@ -4,6 +4,7 @@
  * Every gateway connects to every node, so one node's list is enough. Tested in
  * t/cluster/gateways.py.
  */
+#include "ctl/cli/member_poll.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
@@ -38,26 +39,33 @@ list_ask(struct text_client *l, struct buf *ret, struct err_detail *d)
                : e;
 }
 
-/* Asks the first member that answers. rows: the gateway's "stats cluster". */
+/* Takes the list of the first member that answers. rows: the gateway's "stats cluster". */
 static err_t
-list_ask_member(const struct subcommand_call *c, struct slice rows, struct buf *ret,
-                struct err_detail *d)
+list_ask_member(struct subcommand_call *c, struct slice rows, struct buf *ret, struct err_detail *d)
 {
-    err_t e = err_set(d, ERR_DENIED, "the gateway %s knows no live node", c->link.address);
-    struct listed_member m;
+    struct member_poll poll = { .link = &c->link,
+                                .connector = &c->members,
+                                .timeout = c->link.timeout,
+                                .cluster = rows,
+                                .skips = member_poll_is_down,
+                                .commands = "stats gateways",
+                                .is_full = true };
+    err_t e = member_poll_run(&poll, d);
+    size_t count = e ? 0 : poll.count;
 
-    while (e && member_list_next(&rows, &m)) {
-        struct text_client member = { 0 };
-        char place[CLUSTER_NAME_MAX];
+    e = e ? e : err_set(d, ERR_DENIED, "the gateway %s knows no live node", c->link.address);
+    for (size_t i = 0; e && i < count; i++) {
+        struct member_reply *r = &poll.reply[i];
 
-        if (!member_list_is_down(&m)) {
-            snprintf(place, sizeof place, "%.*s", (int)m.client.len, m.client.ptr);
-            ret->len = 0;
-            e = text_client_open(&member, &c->members, place, c->link.timeout, d);
-            e = e ? e : list_ask(&member, ret, d);
-            text_client_close(&member);
+        if (r->error) {
+            e = err_set(d, r->error, "%s", r->why.text);
+        } else if (!r->is_skipped) {
+            *ret = r->first;
+            r->first = (struct buf){ 0 };
+            e = ERR_OK;
         }
     }
+    member_poll_fini(&poll);
     return e;
 }
 

@@ -77,6 +77,30 @@ member_find(struct slice rows, const char *wanted, struct listed_member *ret)
     return found;
 }
 
+/* Has the server pass the drain on.  Returns refusal, and leaves *d, if the server cannot. */
+static err_t
+witness_drain(struct text_client *l, struct slice id, err_t refusal, struct err_detail *d)
+{
+    struct buf rows = { 0 };
+    char line[64];
+
+    snprintf(line, sizeof line, "cluster drain-witness %.*s", (int)id.len, id.ptr);
+    bool has_ticket = !stat_query_ask(l, line, &rows, NULL);
+    uint64_t ticket = stat_query_number(stat_query_of(&rows), "ticket");
+
+    rows.len = 0;
+    err_t e = has_ticket ? cmd_config_live_outcome(l, ticket, &rows, d) : refusal;
+    struct slice rest = stat_query_of(&rows);
+    struct slice name;
+    struct slice answer;
+
+    if (!e && stat_rows_next(&rest, &name, &answer) && !slice_is(answer, "OK")) {
+        e = err_set(d, ERR_DENIED, "the witness refuses: %.*s", (int)answer.len, answer.ptr);
+    }
+    buf_free(&rows);
+    return e;
+}
+
 /* rows: those of "stats cluster". */
 static err_t
 member_remove(struct subcommand_call *c, struct slice rows, const char *name, struct err_detail *d)
@@ -99,7 +123,8 @@ member_remove(struct subcommand_call *c, struct slice rows, const char *name, st
     e = text_client_open(&other.link, &c->members, place, c->link.timeout, d);
     e = e ? e : server_request_tell(&other, d, "cluster drain");
     text_client_close(&other.link);
-    return e;
+    /* A witness without auth_file refuses all clients. */
+    return e && member_list_is_witness(&m) ? witness_drain(&c->link, m.id, e, d) : e;
 }
 
 err_t

@@ -36,16 +36,21 @@ member_has_no_pools(const struct member_reply *r)
     return member_list_is_witness(&r->member) || (!r->is_self && member_list_is_down(&r->member));
 }
 
+/* Words the error of a server that does not know the command.  memcached's list is empty. */
 static err_t
-member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
+replies_check(struct member_poll *p, struct err_detail *d)
 {
-    err_t e = stat_query_ask(l, "stats pools", &r->first, &r->why);
+    for (struct member_reply *r = p->reply; r < p->reply + p->count; r++) {
+        bool is_empty = !r->error && stat_lists_find(&r->first, p->commands).len == 0;
 
-    (void)p;
-    if (e == ERR_UNKNOWN || (!e && r->first.len == 0)) {
-        return err_set(&r->why, ERR_DENIED, "%s runs a release without pools", l->address);
+        if (!r->is_skipped && (r->error == ERR_UNKNOWN || is_empty)) {
+            r->error = err_set(&r->why, ERR_DENIED, "%s runs a release without pools", r->client);
+        }
     }
-    return e;
+    bool is_alone = p->count > 0 && p->cluster.len == 0;
+
+    return is_alone && p->reply->error ? err_set(d, p->reply->error, "%s", p->reply->why.text)
+                                       : ERR_OK;
 }
 
 /* Returns false, and says why, if a node is missing. */
@@ -183,10 +188,12 @@ cmd_pools_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
                                 .timeout = c->link.timeout,
                                 .cluster = stat_query_of(&cluster),
                                 .skips = member_has_no_pools,
-                                .ask = member_ask,
+                                .commands = "stats pools",
+                                .is_full = true,
                                 .ignores_key_prefix = true };
 
     e = e ? e : member_poll_run_for_keys(&poll, d);
+    e = !e || e == ERR_UNKNOWN ? replies_check(&poll, d) : e;
     if (!e && !report_fill(&poll, &report)) {
         *ret = SUBCOMMAND_FAILED;
     }

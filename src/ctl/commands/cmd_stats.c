@@ -46,15 +46,6 @@ one_is_replaced(const struct member_reply *one)
     return member_list_is_replaced(&one->member);
 }
 
-static err_t
-one_ask(const struct member_poll *p, struct text_client *l, struct member_reply *one)
-{
-    err_t e = stat_query_ask(l, p->arg, &one->first, &one->why);
-
-    one->first.len = e ? 0 : one->first.len;
-    return e;
-}
-
 /* Leaves only the members that were asked. */
 static void
 all_drop_skipped(struct member_poll *a)
@@ -86,7 +77,7 @@ all_say(const struct member_poll *a, struct err_detail *d)
         if (one->error) {
             json_put_text(&s.json, "error", one->why.text);
         } else {
-            stat_json_put_rows(&s.json, "stats", stat_query_of(&one->first));
+            stat_json_put_rows(&s.json, "stats", stat_lists_find(&one->first, a->commands));
         }
         json_close(&s.json, '}');
     }
@@ -124,7 +115,7 @@ all_list(const struct member_poll *a, struct err_detail *d)
     for (size_t i = 0; column && i < a->count; i++) {
         column[i + 1] =
             (struct text_table_column){ .title = a->reply[i].name, .kind = TEXT_TABLE_NUMBER };
-        rows = rows.len > 0 ? rows : stat_query_of(&a->reply[i].first);
+        rows = rows.len > 0 ? rows : stat_lists_find(&a->reply[i].first, a->commands);
     }
     for (size_t first = 0, count; column && !e && first < a->count; first += count) {
         struct text_table t = { .column = column + first };
@@ -156,7 +147,7 @@ cmd_stats_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
     char line[256];
     struct member_poll all = { .link = &c->link, .connector = &c->members,
                                .timeout = c->link.timeout, .skips = one_is_replaced,
-                               .ask = one_ask, .arg = line };
+                               .commands = line, .is_full = true };
     struct buf cluster = { 0 };
     err_t e;
 
@@ -171,6 +162,9 @@ cmd_stats_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
     if ((c->given & SUBCOMMAND_ALL) == 0) {
         return stats_of_one(c, line, d);
     }
+    if (strchr(line, ',')) { /* it would separate two commands */
+        return err_set(d, ERR_UNKNOWN, "unknown statistics group");
+    }
     e = cmd_cluster_rows(&c->link, &cluster, d);
     all.cluster = stat_query_of(&cluster);
     e = e ? e : member_poll_run(&all, d);
@@ -179,7 +173,11 @@ cmd_stats_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
     e = e ? e : (c->given & SUBCOMMAND_JSON) != 0 ? all_say(&all, d) : all_list(&all, d);
     for (size_t i = 0; !e && i < all.count; i++) {
         if (all.reply[i].error) {
-            fprintf(stderr, "magpiectl: %s\n", all.reply[i].why.text);
+            const struct member_reply *one = &all.reply[i];
+
+            /* The server names a member by its cluster port. */
+            fprintf(stderr, "magpiectl: %s%s%s\n", one->is_direct ? "" : one->client,
+                    one->is_direct ? "" : ": ", one->why.text);
             *ret = SUBCOMMAND_FAILED;
         }
     }

@@ -114,7 +114,8 @@ cmd_stats_detail_dump(struct subcommand_call *c, enum subcommand_exit *ret, stru
               stderr);
     }
     for (size_t i = 0; !e && i < poll.count; i++) {
-        if (poll.reply[i].error) {
+        /* Only the commands of clients are counted. */
+        if (poll.reply[i].error && !member_poll_is_shut(&poll.reply[i])) {
             fprintf(stderr, "magpiectl: %s\n", poll.reply[i].why.text);
             *ret = SUBCOMMAND_FAILED;
         }

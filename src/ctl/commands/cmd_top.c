@@ -81,20 +81,6 @@ place_find(struct top *t, struct slice client)
     return p;
 }
 
-static err_t
-member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
-{
-    err_t e = stat_query_ask(l, "stats", &r->first, &r->why);
-
-    (void)p;
-    e = e ? e : cmd_cluster_self(l, &r->first, &r->why);
-    /* An error reply to "stats latency" only leaves the latency column empty. */
-    if (e || stat_query_ask(l, "stats latency", &r->second, &r->why) == ERR_IO) {
-        return e ? e : ERR_IO;
-    }
-    return top_load_ask(l, &r->first, &r->why); /* the names of its rows differ */
-}
-
 static void
 place_update(struct place *p, const struct member_reply *r, bool is_json)
 {
@@ -111,7 +97,8 @@ place_update(struct place *p, const struct member_reply *r, bool is_json)
     p->before = p->now;
     p->now = (struct stat_sample){ .when = 0 };
     if (!r->error && !r->is_skipped) {
-        stat_sample_read(&p->now, r->when, stat_query_of(&r->first), stat_query_of(&r->second));
+        stat_sample_read(&p->now, r->when, stat_query_of(&r->first),
+                         stat_lists_find(&r->first, "stats latency"));
     }
 }
 
@@ -182,7 +169,8 @@ top_look(struct top *t, struct err_detail *d)
     struct buf cluster = { 0 };
     struct member_poll poll = { .link = &c->link, .connector = &c->members,
                                 .timeout = c->link.timeout < TIMEOUT ? c->link.timeout : TIMEOUT,
-                                .skips = member_poll_is_down, .ask = member_ask };
+                                .skips = member_poll_is_down, .is_full = true,
+                                .commands = "stats,stats node,stats latency," TOP_LOAD_COMMANDS };
     err_t e = top_ask(t, &cluster, d);
 
     for (size_t i = 0; i < t->places; i++) {

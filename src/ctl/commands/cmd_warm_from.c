@@ -14,13 +14,6 @@ struct warming {
     struct subcommand_call *call;
 };
 
-static err_t
-stats_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
-{
-    (void)p;
-    return stat_query_ask(l, "stats", &r->first, &r->why);
-}
-
 static uint64_t
 deletes_of(const struct buf *rows)
 {
@@ -35,7 +28,7 @@ deletes_warn(struct subcommand_call *c)
 {
     struct member_poll poll = { .link = &c->link, .connector = &c->members,
                                 .timeout = c->link.timeout, .skips = member_poll_is_idle,
-                                .ask = stats_ask };
+                                .commands = "stats" };
     struct err_detail d = { "" };
     struct buf own = { 0 }, cluster = { 0 };
     unsigned long long count = 0;

@@ -44,6 +44,9 @@ MUST_CHECK err_t cmd_regions_check_takeover(struct subcommand_call *c, struct er
 MUST_CHECK err_t cmd_cluster_rows(struct text_client *l, struct buf *ret, struct err_detail *d);
 /* Reads the rows of "stats node". Leaves *ret empty if the server has none. */
 MUST_CHECK err_t cmd_cluster_self(struct text_client *l, struct buf *ret, struct err_detail *d);
+/* Polls until the server has the members' answers for a ticket; each has a timeout there. */
+MUST_CHECK err_t cmd_config_live_outcome(struct text_client *l, uint64_t ticket, struct buf *ret,
+                                         struct err_detail *d);
 /* Returns the error for a server that is not in a cluster. */
 err_t cmd_cluster_refuse(struct err_detail *d);
 /* Returns that error in place of ERR_UNKNOWN, and otherwise e. */

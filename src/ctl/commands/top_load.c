@@ -1,10 +1,10 @@
 #include "ctl/commands/top_load.h"
 #include "base/num.h"
-#include "ctl/cli/app_sum.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
 #include "encoding/key_prefix.h"
 #include "encoding/member_list.h"
+#include "encoding/stat_lists.h"
 #include "encoding/uri.h"
 #include "types/cluster.h"
 #include "types/limits.h"
@@ -59,20 +59,18 @@ static const struct text_table_column slow_columns[] = {
 err_t
 top_load_ask(struct text_client *l, struct buf *ret, struct err_detail *d)
 {
-    static const char *const lists[] = { "stats clients", "stats hotkeys", "stats slow" };
+    struct slice commands = SLICE(TOP_LOAD_COMMANDS);
+    err_t e = ERR_OK;
 
-    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
-        err_t e = stat_query_try(l, lists[i], ret, d);
+    for (struct slice one; !e && (one = stat_lists_next(&commands)).len > 0;) {
+        char line[sizeof TOP_LOAD_COMMANDS];
 
-        if (e) {
-            return e;
-        }
-        /* Each list numbers its entries from 0. */
-        if (!buf_printf(ret, "STAT end:of list\r\n")) {
-            return err_set(d, ERR_NOMEM, "out of memory");
-        }
+        snprintf(line, sizeof line, "%.*s", (int)one.len, one.ptr);
+        /* Each list numbers its entries from 0, so a heading must separate them. */
+        e = stat_lists_write_heading(one, ret) ? stat_query_try(l, line, ret, d)
+                                               : err_set(d, ERR_NOMEM, "out of memory");
     }
-    return app_sum_ask(l, ret, d);
+    return e;
 }
 
 bool

@@ -6,6 +6,8 @@
 #include "base/json.h"
 #include "ctl/cli/stat_query.h"
 
+#define TOP_LOAD_COMMANDS "stats clients,stats hotkeys,stats slow,stats apps"
+
 /* Starts zeroed. */
 struct top_load {
     struct buf clients, keys, slow; /* arrays of private structs */
@@ -16,11 +18,11 @@ struct top_load {
     bool failed;                    /* out of memory */
 };
 
-/* Appends a server's lists to *ret.  Fails only if the connection does.  Any thread. */
+/* Appends a server's replies to these commands to *ret.  Fails only if the connection does. */
 MUST_CHECK err_t top_load_ask(struct text_client *l, struct buf *ret, struct err_detail *d);
 /* True if those lists include "stats apps". */
 bool top_load_has_apps(struct slice rows);
-/* Adds what top_load_ask() has got of the server with this name. */
+/* Adds those replies of the server with this name. */
 void top_load_add(struct top_load *t, const char *name, struct slice rows);
 
 /* Appends the three tables, with fewer rows if *ret would have more than so many lines. */

@@ -215,6 +215,24 @@ member_is_named(const struct view_node *n, struct slice name)
            slice_is(name, cluster_name_print(n->info.host, n->info.client_port, client));
 }
 
+/* Asks a witness to leave, because it may refuse all clients. It applies cluster_commands too. */
+static void
+cluster_drain_witness(struct worker *w, struct slice name, struct reply *r)
+{
+    const struct view *v = w->view;
+
+    r->code = RPL_CLUSTER_UNKNOWN;
+    for (uint16_t i = 0; i < v->count; i++) {
+        const struct view_node *n = &v->node[i];
+        bool is_live_witness = member_is_here(n) && cluster_member_is_witness(&n->info);
+
+        if (i != v->self && is_live_witness && member_is_named(n, name)) {
+            exec_relay_drain(w, n, r);
+            return;
+        }
+    }
+}
+
 /* Removes a dead node from the ring and from the count of dead members. */
 static enum reply_code
 cluster_forget(struct worker *w, struct slice name, struct slice args)
@@ -278,6 +296,8 @@ exec_cluster(struct exec_ctx *x, const struct command *c, struct reply *r)
     } else if (words.count == 1 &&
                (slice_is(words.word[0], "drain") || slice_is(words.word[0], "leave"))) {
         r->code = cluster_drain(w);
+    } else if (words.count == 2 && slice_is(words.word[0], "drain-witness")) {
+        cluster_drain_witness(w, words.word[1], r);
     } else if (words.count == 2 && slice_is(words.word[0], "forget")) {
         r->code = cluster_forget(w, words.word[1], c->args);
     } else if (words.count == 2 && slice_is(words.word[0], "join")) {

@@ -120,6 +120,40 @@ relay_start_locked(struct node_config *c, struct node_config_relay **relay)
     return c->relay->ticket;
 }
 
+/* Starts a relay unless another one runs, and frees what is left.  Returns the ticket, or 0. */
+static uint64_t
+relay_try(struct node_config *c, struct node_config_relay *relay)
+{
+    spin_lock(&c->lock);
+    uint64_t ticket = relay_pending(c->relay) == 0 ? relay_start_locked(c, &relay) : 0;
+
+    spin_unlock(&c->lock);
+    free(relay);
+    return ticket;
+}
+
+void
+exec_relay_drain(struct worker *w, const struct view_node *to, struct reply *r)
+{
+    struct node_config_relay *relay = calloc(1, sizeof *relay + sizeof *relay->member);
+
+    if (!relay) {
+        r->code = RPL_NO_MEMORY;
+        return;
+    }
+    snprintf(relay->line, sizeof relay->line, "cluster drain\r\n");
+    relay->member[0].id = to->info.id;
+    relay->member[0].addr = to->info.addr;
+    relay->count = 1;
+    unsigned long long ticket = relay_try(&w->node->config, relay);
+
+    w->blob.len = 0;
+    r->code = RPL_CLUSTER_BUSY;
+    if (ticket != 0) {
+        blob_reply(w, buf_printf(&w->blob, "STAT ticket %llu\r\nEND\r\n", ticket), r);
+    }
+}
+
 enum reply_code
 exec_relay_to_member(struct worker *w, struct slice args)
 {
@@ -138,15 +172,11 @@ exec_relay_to_member(struct worker *w, struct slice args)
     }
     relay->count = 1;
     relay->is_logged = true;
-    spin_lock(&w->node->config.lock);
-    if (code == RPL_OK && relay_pending(w->node->config.relay) > 0) {
-        code = RPL_CLUSTER_BUSY;
-    } else if (code == RPL_OK) {
-        (void)relay_start_locked(&w->node->config, &relay);
+    if (code != RPL_OK) {
+        free(relay);
+        return code;
     }
-    spin_unlock(&w->node->config.lock);
-    free(relay);
-    return code;
+    return relay_try(&w->node->config, relay) != 0 ? RPL_OK : RPL_CLUSTER_BUSY;
 }
 
 static void

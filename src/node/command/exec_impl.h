@@ -300,6 +300,8 @@ exec_forget(struct exec_ctx *x, const struct command *c)
 /* Has the daemon send "cluster ARGS" to a live member, because a gateway cannot carry it out.
  * Returns RPL_OK, or why it cannot be sent. */
 enum reply_code exec_relay_to_member(struct worker *w, struct slice args);
+/* Has the daemon send "cluster drain" to a member. Replies with a ticket for "config outcome". */
+void exec_relay_drain(struct worker *w, const struct view_node *to, struct reply *r);
 
 /* Lets the value of a hit come from flash, unless place is 0.  It does not return to memory. */
 static inline void

@@ -1,11 +1,14 @@
 /*
- * stats_member.c - answers "stats member ID COMMANDS" with the statistics of another member.
+ * stats_member.c - answers "stats member ID [full] COMMANDS" with another member's statistics.
+ *
+ * The member applies the client's rights.  Without "full", the reply has no keys.
  *
  * The reply is deferred, so a client asks all members at once by pipelining.  SERVER_ERROR means
  * that the member has failed, and CLIENT_ERROR that it could not be asked.
  *
- * Tested in t/scenarios/member_queries.py.
+ * Tested in t/scenarios/member_queries.py and t/cluster/witness_logins.py.
  */
+#include "base/num.h"
 #include "cluster/view.h"
 #include "encoding/stat_lists.h"
 #include "encoding/tokenize.h"
@@ -13,38 +16,66 @@
 #include "node/core/tenant.h"
 #include "node/stats/stats.h"
 
-/* They change nothing, and are open to tenants.  stat_lists_join() removes their keys. */
+/* Each replies with "STAT" rows and one more line, as daemon/peer/member_query.h requires. */
 static const char *const allowed[] = {
+    /* These change nothing, and are open to tenants.  stat_lists_join() removes their keys. */
     "stats",          "stats apps",  "stats cluster",      "stats compression", "stats history",
     "stats findings", "stats flash", "stats gateways",     "stats items",       "stats latency",
     "stats metrics",  "stats node",  "stats peers",        "stats persist",     "stats pools",
     "stats prefixes", "stats ring",  "stats settings all", "stats sizing",      "stats slabs",
     "stats regions",
 };
+static const char *const allowed_if_full[] = {
+    "stats clients", "stats conns",     "stats extstore",   "stats hotkeys", "stats local",
+    "stats sizes",   "stats settings",  "stats slow",       "stats totals",  "config sources",
+    "stats reset",   "stats detail on", "stats detail off",
+};
+
+#define ALLOWED_COUNT (sizeof allowed / sizeof *allowed)
 
 struct stats_member {
     struct deferred deferred;
     struct stats_member *next;
     struct worker *worker;
     _Atomic bool is_done;
+    bool is_full;
     struct buf commands, act_as;
     struct member_request request;
 };
 
+/* Returns a bit of its own for an allowed command, and else 0. */
+static uint64_t
+command_bit(struct slice command, bool is_full)
+{
+    const struct slice history = SLICE("stats history ");
+    uint64_t since;
+
+    if (slice_starts(command, history) && num_parse_u64(slice_from(command, history.len), &since)) {
+        command.len = history.len - 1;
+    }
+    for (size_t i = 0; i < ALLOWED_COUNT; i++) {
+        if (slice_is(command, allowed[i])) {
+            return UINT64_C(1) << i;
+        }
+    }
+    for (size_t i = 0; is_full && i < sizeof allowed_if_full / sizeof *allowed_if_full; i++) {
+        if (slice_is(command, allowed_if_full[i])) {
+            return UINT64_C(1) << (ALLOWED_COUNT + i);
+        }
+    }
+    return 0;
+}
+
 /* Each command may occur once, which bounds the reply. */
 static bool
-commands_are_allowed(struct slice commands)
+commands_are_allowed(struct slice commands, bool is_full)
 {
     uint64_t seen = 0;
     uint64_t before;
 
     do {
-        struct slice one = stat_lists_next(&commands);
-
         before = seen;
-        for (size_t i = 0; i < sizeof allowed / sizeof *allowed; i++) {
-            seen |= (uint64_t)slice_is(one, allowed[i]) << i;
-        }
+        seen |= command_bit(stat_lists_next(&commands), is_full);
     } while (seen != before && commands.len > 0);
     return seen != before;
 }
@@ -61,7 +92,7 @@ wait_on_done(void *arg)
 }
 
 static enum reply_code
-wait_begin(struct client *d, const struct addr *to, struct slice commands)
+wait_begin(struct client *d, const struct addr *to, struct slice commands, bool is_full)
 {
     struct worker *w = d->worker;
     struct stats_member *m = deferred_new(d, DEFERRED_MEMBER, NULL, sizeof *m);
@@ -70,6 +101,7 @@ wait_begin(struct client *d, const struct addr *to, struct slice commands)
         return RPL_NO_MEMORY_STATS;
     }
     *m = (struct stats_member){ m->deferred, w->member_waits, w, .request.done = wait_on_done };
+    m->is_full = is_full;
     m->request.arg = w->member_waits = m;
     d->expect = d->expect > 0 ? d->expect : CLIENT_EXPECT_NEW; /* room for all members at once */
     (void)addr_print(to, m->request.address);
@@ -95,14 +127,18 @@ stats_member_run(struct client *d, struct slice args)
     struct slice id = token_next(&args);
 
     args = slice_from(args, args.len > 0 && args.ptr[0] == ' ');
+    bool is_full = slice_starts(args, SLICE(MEMBER_REQUEST_FULL));
+
+    args = slice_from(args, is_full ? strlen(MEMBER_REQUEST_FULL) : 0);
     /* The cluster port may admit a connection without a key, which must not get this node's. */
     if (!v || !d->worker->node->members.post || d->is_datagram || d->accepts >= SESSION_TRUSTED) {
         return RPL_ERROR;
     }
     for (uint16_t i = 0; i < v->count; i++) {
         if (i != v->self && slice_is(id, stats_hex(&s, v->node[i].info.id))) {
-            return commands_are_allowed(args) ? wait_begin(d, &v->node[i].info.addr, args)
-                                              : RPL_BAD_FORMAT;
+            return commands_are_allowed(args, is_full)
+                       ? wait_begin(d, &v->node[i].info.addr, args, is_full)
+                       : RPL_BAD_FORMAT;
         }
     }
     return RPL_CLUSTER_UNKNOWN;
@@ -112,17 +148,17 @@ static void
 wait_reply(const struct stats_member *m)
 {
     const struct member_request *r = &m->request;
-    bool shows_keys = m->worker->node->settings->admin.dump_enabled;
+    enum stat_lists_hide hide = m->is_full ? STAT_LISTS_HIDE_NOTHING : STAT_LISTS_HIDE_KEYS;
     struct deferred_text text = { .value = slice_of(r->replies.ptr, r->replies.len) };
     struct buf rows = { 0 };
 
+    hide = m->worker->node->settings->admin.dump_enabled ? hide : STAT_LISTS_HIDE_ALL;
     if (r->error) {
         text.head = r->error == ERR_DENIED || r->error == ERR_INUSE ? SLICE("CLIENT_ERROR ")
                                                                     : SLICE("SERVER_ERROR ");
         text.value = slice_of(r->why.text, strlen(r->why.text));
     } else {
-        err_t e = stat_lists_join(slice_of(m->commands.ptr, m->commands.len), &text.value,
-                                  shows_keys ? STAT_LISTS_HIDE_KEYS : STAT_LISTS_HIDE_ALL,
+        err_t e = stat_lists_join(slice_of(m->commands.ptr, m->commands.len), &text.value, hide,
                                   m->worker->key_prefix, &rows);
 
         text.head = e == ERR_NOMEM ? SLICE("CLIENT_ERROR ") : slice_of(rows.ptr, rows.len);
