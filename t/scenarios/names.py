@@ -138,7 +138,7 @@ def first_tls_name_counts_for_all_nodes():
             c.kill(1)
             c.args = options(cert)
             c.start(1)
-            code, text = ask(c, "stats", "--all")
+            code, text = ask(c, "stats", "detail", "dump", "--all")  # it uses the client ports
             tap.ok(code == 3 and refusal in text if refusal else code == 0, why, text[-300:])
 
 
