@@ -74,6 +74,7 @@ struct admin_request {
     uint64_t connection; /* differs for each one; 0: the port is too busy for a read to wait */
     /* For a tenant, the transport that has only its rights; NULL: the client has all rights. */
     const struct admin_backend *tenant;
+    bool may_repair; /* that transport admits some changes of the cluster (node/core/tenant.h) */
 };
 
 #define ADMIN_PREFIX_MAX 250 /* bytes */

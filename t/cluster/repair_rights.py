@@ -2,6 +2,7 @@
 """Without the setting operators, a login that is not known as a tenant can repair a process that
 lacks its cluster. It can do nothing else there."""
 
+import json
 import os
 import sys
 
@@ -10,6 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import tap  # noqa: E402
 import tenants  # noqa: E402
+import web  # noqa: E402
 from cluster import Node, free_ports, poll  # noqa: E402
 from rights_site import ALL, Site, connect, rights, rights_of, users, writes  # noqa: E402
 
@@ -85,6 +87,24 @@ def unknown_login_repairs_a_node_and_reads_no_key_of_a_tenant():
             tap.ok(poll(lambda: rights(node, "root") == ALL), "and has all rights in the cluster")
 
 
+def unknown_login_repairs_a_node_over_http():
+    with Site(USERS, SHOP, count=1) as s, tenants.files(SHOP) as f:
+        f.users.write_text(USERS)
+        with lost(f, f"--pools-file={f.pools}", "--http=127.0.0.1:0") as node:
+            tap.ok(poll(lambda: ("r", b"shop:k") in rights(node, "shop")), "the tenant has a key")
+
+            def status(name, method, path, body=None):
+                headers = {"Content-Type": "application/json", **tenants.User(node, name).headers}
+                return web.ask(node, method, path, body, headers)[0]
+
+            place = json.dumps({"place": s.cluster.seeds(None)})
+            tap.is_(status("shop", "POST", "/cluster/join", place), 403, "it cannot repair")
+            codes = status("root", "POST", "/cluster/drain"), status("root", "GET", "/get/shop:k")
+            tap.ok(min(codes) >= 400, "the other login cannot drain, or read that key", codes)
+            tap.is_(status("root", "POST", "/cluster/join", place), 202, "but it can join")
+            tap.ok(poll(lambda: rights(node, "root") == ALL), "the node finds its cluster")
+
+
 def former_tenant_cannot_repair_after_a_restart():
     with tenants.files(SHOP + BLOG) as f:
         f.users.write_text(USERS)
@@ -127,6 +147,7 @@ if __name__ == "__main__":
         [
             unknown_login_repairs_a_gateway_and_gains_nothing,
             unknown_login_repairs_a_node_and_reads_no_key_of_a_tenant,
+            unknown_login_repairs_a_node_over_http,
             former_tenant_cannot_repair_after_a_restart,
             settings_of_a_gateway_exclude_logins_from_repairs,
             tenant_cannot_repair_a_gateway_that_starts_normally,

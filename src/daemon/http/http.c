@@ -237,6 +237,7 @@ http_read_head(struct MHD_Connection *connection, const char *method, const stru
         .now = clock_wall(),
         .tenant = tenant_follow(v->user.tenant) != NULL ? &v->as_tenant : NULL,
     };
+    ret->may_repair = ret->tenant != NULL && v->user.tenant->may_repair;
     for (int i = 0; i < ADMIN_HEADERS; i++) {
         ret->header[i] = slice_of_text(MHD_lookup_connection_value(
             connection, MHD_HEADER_KIND, admin_header_name((enum admin_header)i)));

@@ -49,8 +49,9 @@ backend_act_as(struct text_client *a, const struct tenant *t, struct err_detail 
 {
     struct buf line = { 0 };
     struct slice reply;
-    err_t e = tenant_write_act_as(t, &line) ? text_client_send(a, slice_of(line.ptr, line.len), d)
-                                            : err_set(d, ERR_NOMEM, "out of memory");
+    err_t e = tenant_write_local_act_as(t, &line)
+                  ? text_client_send(a, slice_of(line.ptr, line.len), d)
+                  : err_set(d, ERR_NOMEM, "out of memory");
 
     buf_free(&line);
     e = e ? e : text_client_line(a, &reply, d);

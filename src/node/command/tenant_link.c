@@ -38,6 +38,10 @@ tenant_link_act_as(const struct client *d, struct slice args)
         (d->key_tenant && !slice_is(slice_of(name[0], len[0]), d->key_tenant))) {
         return NULL;
     }
+    /* A connection without a tenant's key has had all rights, so the login alone may decide. */
+    if (!d->key_tenant && len[1] > 0 && slice_is(words.word[2], TENANT_ONLY_LOGIN)) {
+        len[0] = 0;
+    }
     return tenant_new(d->worker->node, slice_of(name[1], len[1]), slice_of(name[0], len[0]));
 }
 

@@ -369,3 +369,13 @@ tenant_write_act_as(const struct tenant *t, struct buf *out)
     return buf_printf(out, "act_as") && name_add(out, first) && name_add(out, second) &&
            buf_add(out, "\r\n", 2);
 }
+
+bool
+tenant_write_local_act_as(const struct tenant *t, struct buf *out)
+{
+    if (!t || !t->may_repair) {
+        return tenant_write_act_as(t, out);
+    }
+    return buf_printf(out, "act_as") && name_add(out, SLICE("\0")) && name_add(out, t->login) &&
+           buf_printf(out, " " TENANT_ONLY_LOGIN "\r\n");
+}

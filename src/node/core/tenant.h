@@ -16,6 +16,8 @@
 #include "base/buf.h"
 #include "node/core/node_rights.h"
 
+#define TENANT_ONLY_LOGIN "login" /* as the third argument of act_as: the first one is ignored */
+
 struct key_scope;
 struct node;
 
@@ -109,3 +111,5 @@ void tenant_scope(const struct tenant *t, struct slice prefix, struct key_scope 
 /* Appends the command that limits a trusted connection to t's rights; nothing for NULL. Returns
  * false if out of memory. */
 MUST_CHECK bool tenant_write_act_as(const struct tenant *t, struct buf *out);
+/* The same for a connection to this process, which keeps the right to repair. */
+MUST_CHECK bool tenant_write_local_act_as(const struct tenant *t, struct buf *out);
