@@ -87,6 +87,17 @@ def unknown_login_repairs_a_node_and_reads_no_key_of_a_tenant():
             tap.ok(poll(lambda: rights(node, "root") == ALL), "and has all rights in the cluster")
 
 
+def unknown_login_gains_nothing_by_making_a_node_its_own_seed():
+    with tenants.files(SHOP) as f:
+        f.users.write_text(USERS)
+        port = free_ports(1)[0]
+        with lost(f, f"--pools-file={f.pools}", f"--cluster-port={port}") as node:
+            tap.ok(poll(lambda: repairs(node, "blog")), "it may repair")
+            tap.is_(says(node, "blog", b"config set join=127.0.0.1:%d" % port), OK, "the seeds")
+            tap.ok(poll(lambda: node.ctl("--user=shop", "sync-status")[0] == 0), "it is a cluster")
+            check_only_repairs(node, "blog")
+
+
 def unknown_login_repairs_a_node_over_http():
     with Site(USERS, SHOP, count=1) as s, tenants.files(SHOP) as f:
         f.users.write_text(USERS)
@@ -147,6 +158,7 @@ if __name__ == "__main__":
         [
             unknown_login_repairs_a_gateway_and_gains_nothing,
             unknown_login_repairs_a_node_and_reads_no_key_of_a_tenant,
+            unknown_login_gains_nothing_by_making_a_node_its_own_seed,
             unknown_login_repairs_a_node_over_http,
             former_tenant_cannot_repair_after_a_restart,
             settings_of_a_gateway_exclude_logins_from_repairs,

@@ -194,18 +194,24 @@ static void
 members_note(struct node_rights *r, const struct view *v)
 {
     unsigned live = 0, without_pools = 0;
+    bool has_others = false;
 
     r->lacks_list = false;
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
         if (n->state < MEMBER_DEAD && n->info.weight > 0) {
             live++;
+            has_others |= n - v->node != v->self;
             without_pools +=
                 cluster_config_is_known(&n->info.asks) && n->info.asks.of[CLUSTER_SET_POOLS] == 0;
             r->lacks_list |= n->info.operators == 0;
         }
     }
     r->is_revoked = live > 0 && without_pools == live;
-    r->is_isolated = v->self != VIEW_NO_NODE && cluster_member_is_isolated(&v->node[v->self].info);
+    /* That login could make the node a cluster of its own, in which it has all rights. */
+    bool is_set_apart = r->is_isolated && r->is_repaired && !has_others;
+
+    r->is_isolated = is_set_apart || (v->self != VIEW_NO_NODE &&
+                                      cluster_member_is_isolated(&v->node[v->self].info));
 }
 
 void

@@ -41,7 +41,8 @@ struct node_rights_table {
 /* Part of struct node. Protected by the lock of node_config.h, except for the atomic members. */
 struct node_rights {
     _Atomic(const struct node_rights_table *) table;
-    _Atomic uint64_t view; /* number of the last one that was followed */
+    _Atomic uint64_t view;    /* number of the last one that was followed */
+    _Atomic bool is_repaired; /* by a login that may be a tenant: node/session/rights.c */
     struct node_rights_table *tables;
     struct rights_news news; /* of that view */
     const char *names;

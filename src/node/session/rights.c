@@ -181,6 +181,9 @@ command_admit(struct client *d, struct command *c, struct worker_mark *mark)
     struct tenant *t = d->tenant;
 
     if (t->may_repair && command_is_repair(d, c)) {
+        if (!route_has_key(c)) {
+            d->worker->node->rights.is_repaired = true;
+        }
         return true;
     }
     if (!route_has_key(c)) {
