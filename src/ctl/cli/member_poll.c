@@ -105,7 +105,11 @@ server_read(const struct member_poll *p, struct member_reply *r, struct err_deta
         return stat_query_read(p->link, "stats member", &r->first, d);
     }
     /* These say nothing about the member.  0.5.0 knows no full replies. */
-    if (slice_starts(line, SLICE(SHUT)) || slice_starts(line, SLICE(BAD_FORMAT))) {
+    bool is_declined = slice_starts(line, SLICE(SHUT)) || slice_starts(line, SLICE(BAD_FORMAT));
+    bool may_answer_later = p->is_full && p->timeout > MEMBER_REQUEST_TIMEOUT &&
+                            slice_starts(line, SLICE("SERVER_ERROR"));
+
+    if (is_declined || may_answer_later) {
         r->is_refused = true;
     } else if (line.len <= word && p->is_full) {
         r->error = err_set(&r->why, ERR_UNKNOWN, "%s does not support \"%s\"", r->client,

@@ -162,7 +162,7 @@ exec_is_operator(const struct exec_ctx *x)
     return false;
 }
 
-/* With cluster_commands=local, the cluster port accepts only what a gateway passes on. While it
+/* With cluster_commands=local, the cluster port accepts only what others pass on. While it
  * admits connections without a key, those must not change the keys. */
 static bool
 client_may_run(const struct exec_ctx *x, struct slice verb)
@@ -172,9 +172,12 @@ client_may_run(const struct exec_ctx *x, struct slice verb)
     if (!exec_is_operator(x)) {
         return false;
     }
+    bool is_passed_on = slice_is(verb, "forget") || slice_is(verb, "join") ||
+                        (slice_is(verb, "drain") && s->cluster.witness) ||
+                        (slice_is(verb, "keys") && settings_refuse_plain(&s->cluster));
+
     return s->admin.cluster_commands == SETTINGS_COMMANDS_YES || client_is_local(x->client) ||
-           slice_is(verb, "forget") || slice_is(verb, "join") ||
-           (slice_is(verb, "keys") && settings_refuse_plain(&s->cluster));
+           is_passed_on;
 }
 
 static bool
