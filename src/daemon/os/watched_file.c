@@ -160,15 +160,16 @@ void
 watched_file_follow(struct watched_file *f, const char *path)
 {
     watched_file_init(f, path, -1);
+    f->path = path;     /* its file system may have been too slow */
     f->is_fresh = true; /* the next check adds the watches */
 }
 
 bool
 watched_file_is_outdated(const struct watched_file *f)
 {
-    struct watched_file copy = *f;
+    struct stat st;
 
-    return watched_file_check(&copy, -1);
+    return f->path != NULL && input_file_stat(f->path, &st) == 0 && stamp_of(&st) != f->stamp;
 }
 
 const char *

@@ -34,7 +34,7 @@ struct watched_file {
 void watched_file_init(struct watched_file *f, const char *path, int inotify);
 /* The same for an event loop (input_file.h). */
 void watched_file_follow(struct watched_file *f, const char *path);
-/* Returns true if watched_file_check() would find a change.  Also for an event loop. */
+/* Returns true if stat() shows a change since the last check.  Also for an event loop. */
 bool watched_file_is_outdated(const struct watched_file *f);
 /* Passes the pending events to all files that share the descriptor. */
 void watched_file_read_events(struct watched_file *files, size_t count, int inotify);
