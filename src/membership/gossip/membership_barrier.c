@@ -100,7 +100,7 @@ joins_beside(const struct membership *c, const struct member_info *m)
     const struct ring_entry *own = membership_self_entry(c), *other = membership_entry(c, m->id);
 
     return c->self.phase == PHASE_SYNCING && own && own->state == RING_JOINING &&
-           m->phase == PHASE_SYNCING && other && other->state == RING_JOINING &&
+           m->phase <= PHASE_SYNCING && other && other->state == RING_JOINING &&
            other->run == m->nonce;
 }
 
