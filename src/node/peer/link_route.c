@@ -263,8 +263,10 @@ relayed_step(struct link *l, usec_t now)
     const struct view_node *relay = view_find_node(l->peers->worker->view, r->relay);
     unsigned needed = LINK_ROUTE_SERIES + (1u << r->relapses) +
                       (link_route_carries_values(l, now) ? PROBES_EXTRA : 0);
+    /* The change repeats the commands in flight, of which some may fail. So it prefers a lull. */
+    bool is_lull = l->first == NULL;
 
-    if (r->answers >= needed) {
+    if (r->answers >= needed + !is_lull) {
         r->probe = ROUTE_PROBE_PASSED;
         r->returned_at = now;
         l->is_bad = true;
