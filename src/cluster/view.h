@@ -192,6 +192,7 @@ struct view {
     usec_t            unflushed_at; /* the same of its flush_all; it is earlier in a merge */
     usec_t            grown_at;    /* an older flush_all that it lacks is a new node's; 0: none */
     enum view_lag     lag;
+    bool              has_repaired; /* this round repeats a complete one, for copies without room */
     bool              lags_since_split; /* a node may have been behind before degraded_at */
     uint64_t          former[VIEW_QUORUM_WORDS]; /* with VIEW_LAG_ANY: groups (view_quorum.h) of
                                                     keys that it has served, but does not own */

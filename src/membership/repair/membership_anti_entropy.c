@@ -76,6 +76,7 @@ round_restart(struct membership *c)
     }
     c->anti_entropy->part = has_parts ? VIEW_PART_PRIORITY : VIEW_PART_WHOLE;
     c->anti_entropy->has_skipped &= c->anti_entropy->copied; /* then it offers nothing again */
+    c->anti_entropy->has_repaired = false;
     c->anti_entropy->copy_round++;
 }
 
@@ -111,8 +112,11 @@ membership_anti_entropy_request(struct membership *c, enum membership_reason rea
         }
         c->out.tell_ready |= c->self.ready != 0;
         c->self.ready = 0;
+        bool only_fetches = reason == REASON_EVICTED && s->copied;
+
         s->copied = s->caught_up = false;
         round_restart(c);
+        s->has_repaired = only_fetches;
         s->ring_missed = true;
     }
     c->out.view_stale = true;
@@ -516,5 +520,6 @@ membership_anti_entropy_instruct(struct membership *c, struct view *v)
         v->waits && c->self.phase == PHASE_UP ? c->view->compare_round : s->compare_round;
     v->sure_until = s->sure_until;
     resync_instruct(c, v);
+    v->has_repaired = s->has_repaired;
     invariants_check(c);
 }

@@ -20,6 +20,7 @@ struct membership_anti_entropy {
     bool misses_some;       /* it serves, and compares its replicas; a resync does not count */
     bool fills;             /* struct view */
     bool copied;            /* the resync for the current view is complete */
+    bool has_repaired;      /* struct view */
     bool caught_up;         /* the barrier after the resync has begun; it drains writes in flight */
     bool owns_orphans;      /* only a resyncing node may have some of its keys */
     /* A takeover before the keys at level one are compared. */

@@ -1,11 +1,14 @@
 #include "membership/repair/membership_coverage.h"
 #include "membership/gossip/membership_barrier.h"
 #include "membership/knowledge/membership_life.h"
+#include "membership/knowledge/membership_ring.h"
 #include "membership/knowledge/membership_saved.h"
 #include "membership/repair/membership_anti_entropy.h"
 #include "membership/repair/membership_former_keys.h"
 #include "node/core/node.h"
 #include "store/store_replication.h"
+
+#include <assert.h>
 
 #define KEEP_AFTER (60 * USEC_PER_SEC) /* for the other nodes to finish their offers */
 
@@ -198,9 +201,11 @@ membership_coverage_on_view(const struct membership *c, struct view *v)
         n->known_as = serves && !n->serving    ? 0
                       : serves && gets_in_sync ? is
                                                : node_known_as(c, n->info.id);
-        n->has_stayed = (n->serving && (serves ? gets_in_sync : is_current && n->known_as == is)) ||
-                        node_has_stayed(c, v, n);
+        bool has_all = n->serving && (serves ? gets_in_sync : is_current && n->known_as == is);
+
+        n->has_stayed = has_all || node_has_stayed(c, v, n);
         n->is_behind = n->known_as != is && (!serves || repair_is_owed(c, n));
+        assert(!has_all || !n->is_behind);
         /* A node that has been dead since before this one left has handed nothing over. */
         if (n->is_behind && n->info.id != c->self.id && n->info.weight > 0 &&
             (n->state < MEMBER_DEAD || n->since > uncovered->clear_at)) {

@@ -175,12 +175,24 @@ owner_has_judged(const struct worker *w, struct slice key, uint64_t hash)
     return false;
 }
 
+/* True if an earlier round of this resync has repaired the key. The copies that this node has since
+ * declined or evicted would cast doubt on the very values that they are copies of. */
+static bool
+key_is_repaired(const struct worker *w, struct slice key)
+{
+    return w->view->has_repaired ||
+           (w->view->part == VIEW_PART_REST && worker_level_of(w, key) != WRITE_LEVEL_ONE);
+}
+
 /* True if a node that is behind may have brought the value, and this node may have seen a later. */
 static bool
 value_may_lag(const struct worker *w, const struct record *r, uint64_t hash)
 {
     /* In a drain, the new owners have got this node's records and notes. */
-    if (r->version > lag_until(w) || w->view->has_drained || owner_has_judged(w, r->key, hash)) {
+    if (r->version > lag_until(w) || w->view->has_drained) {
+        return false;
+    }
+    if (key_is_repaired(w, r->key) || owner_has_judged(w, r->key, hash)) {
         return false;
     }
     if (w->view->lag == VIEW_LAG_NOTED) {
