@@ -11,6 +11,8 @@
 #include "membership/knowledge/membership_ring.h"
 #include "membership/knowledge/membership_stopped.h"
 
+#include <assert.h>
+
 /* For the profile "lan"; see membership_scale(). */
 #define FORGET_EVERY  USEC_PER_SEC       /* between checks for dead members to remove */
 #define FORGET_SPREAD (4 * USEC_PER_SEC) /* random extra delay on all nodes but one */
@@ -326,6 +328,32 @@ minority_step(struct membership *c, usec_t now)
     }
 }
 
+static bool
+node_is_replaced(const struct membership *c, const struct view_node *n)
+{
+    (void)c;
+    return n->place == RING_REPLACED;
+}
+
+static bool
+node_has_place(const struct membership *c, const struct view_node *n)
+{
+    return !node_is_replaced(c, n);
+}
+
+/* True if a dead member keeps its entry beyond remove_dead_after. */
+static bool
+entry_is_held(const struct membership *c, const struct ring_entry *op)
+{
+    bool holds_quorum_keys = c->quorum->holds_ring && membership_stopped_stays(c, op->node, true);
+    /* Its removal would give keys that have lost all owners to nodes that have not copied them. */
+    bool awaits_joins = op->state == RING_REPLACED && joins_go_first(c) &&
+                        membership_ring_strands(c, node_is_replaced, node_has_place);
+
+    assert(op->kind == RING_ENTRY_MEMBER && op->node != c->self.id);
+    return holds_quorum_keys || awaits_joins;
+}
+
 /* Takes members off the ring that have been dead for remove_dead_after, or are needless. */
 static void
 forget_step(struct membership *c, usec_t now)
@@ -346,11 +374,8 @@ forget_step(struct membership *c, usec_t now)
                            ? membership_gone_since(c, op->node, now)
                            : INT64_MAX;
         bool is_overdue = since < now - after - restart_time(c, op->node);
-        bool keeps_place =
-            is_overdue && ((c->quorum->holds_ring && membership_stopped_stays(c, op->node, true)) ||
-                           (op->state == RING_REPLACED && joins_go_first(c)));
 
-        if ((is_overdue && !keeps_place) || (since < now && entry_is_needless(c, op))) {
+        if ((is_overdue && !entry_is_held(c, op)) || (since < now && entry_is_needless(c, op))) {
             (void)membership_list_put(c, &gone, op->node);
         }
     }

@@ -15,6 +15,8 @@
 #include "membership/repair/membership_anti_entropy.h"
 #include "settings/write_level.h"
 
+#include <assert.h>
+
 /* For the profile "lan"; see membership_scale(). */
 #define STOP_WAIT (1000 * USEC_PER_MSEC) /* for the next node to announce its stop */
 #define POLL_LEAD (150 * USEC_PER_MSEC)  /* poll this long after its start and before its end */
@@ -452,9 +454,13 @@ membership_leave_has_handed_over(const struct membership *c)
             return false;
         }
     }
-    return c->life->stage > STOP_ANNOUNCED && c->deadline->noted == 0 && !v->has_missed &&
-           !c->anti_entropy->misses_some && membership_others_serve(c) &&
-           !copies_are_due(c) && !c->leave->leaves_orphans;
+    bool has_finished = c->life->stage > STOP_ANNOUNCED && c->deadline->noted == 0;
+    bool is_current = !v->has_missed && !c->anti_entropy->misses_some;
+    /* A later ring gives keys that had no serving owner to nodes that have not copied them. */
+    bool has_new_owners = c->leave->orphaned_ring != 0 && c->leave->orphaned_ring != v->ring_id;
+
+    return has_finished && is_current && !has_new_owners && membership_others_serve(c) &&
+           !copies_are_due(c);
 }
 
 static void
@@ -590,7 +596,10 @@ membership_leave_step(struct membership *c, usec_t now)
     if (c->life->has_left) {
         return;
     }
-    c->leave->leaves_orphans |= c->view->orphans;
+    assert(c->life->stage != STOP_NONE);
+    if (c->view->orphans && c->leave->orphaned_ring == 0) {
+        c->leave->orphaned_ring = c->view->ring_id;
+    }
     if (c->life->stage == STOP_ANNOUNCED) {
         announced_step(c, now);
     } else {

@@ -28,12 +28,12 @@
 #define MEMBERSHIP_POLLED_MAX 16u /* a stopping node polls none if more nodes keep running */
 
 struct membership_leave {
-    bool offers_last;    /* it offers records that no other node may have */
-    bool offers_dropped; /* ... or those that a replica has missed */
-    bool leaves_orphans; /* some keys have had no serving owner, so their next one may lack them */
-    unsigned others;     /* nodes that had announced a stop at the last check */
-    unsigned polls;      /* times the other nodes were polled since */
-    unsigned unanswered; /* answers that the last poll still lacks, */
+    bool offers_last;       /* it offers records that no other node may have */
+    bool offers_dropped;    /* ... or those that a replica has missed */
+    uint64_t orphaned_ring; /* the first id of a ring with keys that no owner served; 0: none */
+    unsigned others;        /* nodes that had announced a stop at the last check */
+    unsigned polls;         /* times the other nodes were polled since */
+    unsigned unanswered;    /* answers that the last poll still lacks, */
     struct addr polled[MEMBERSHIP_POLLED_MAX]; /* from these; port 0: none */
 };
 

@@ -151,6 +151,23 @@ Test(membership_majority, minority_gives_the_others_up_only_without_quorum_keys)
     }
 }
 
+/* No node has copied its share of a ring without both the dead and the new nodes. */
+Test(membership_majority, dead_nodes_keep_their_entries_until_the_new_ones_have_copied)
+{
+    cluster_that_forgets(5, "all");
+    for (int i = 0; i < 3; i++) {
+        stop(i);
+    }
+    world.node[5].copies_late = true;
+    start(5);
+    seeds(5, 3, 4);
+    pass(80 * SEC);
+    cr_expect(!in_minority(3) && places(3) == 5);
+    world.node[5].copies_late = false;
+    pass(20 * SEC);
+    agree(3, 3);
+}
+
 /* The minority has founded a later series of rings, so its ring is the higher one. */
 Test(membership_majority, majority_outranks_a_minority_that_has_given_it_up_for_a_new_node)
 {
