@@ -5,8 +5,8 @@
  *
  * - A node waits only for seconds, or for a running node that makes progress. The exception is a
  *   node that all others lock out.
- * - Above level one, a restored record is served only if no node that served later can have a newer
- *   one. Until then it is hidden: its key misses and can be written, and the record is kept.
+ * - Above level one, a restored record is served only if no majority that served later can have a
+ *   newer one. Until then it is hidden: its key misses and can be written, and the record is kept.
  * - A node that was alone, or has the files of another cluster, removes no record of the cluster.
  *
  * A minority that has served on its own cannot be told from one that was down. Its writes are

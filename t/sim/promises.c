@@ -170,9 +170,9 @@ kinds_run(struct totals *sum)
         { FAILURES, 9461092, "a node that is cut off retries a held command on itself" },
         { FAILURES, 9600186, "a node steps down while another one returns" },
         { FAILURES, 9602248, "a node stops while its successor has yet to copy its keys" },
-        { FAILURES, 9602610, "remove_dead_after ends while new nodes join" },
         { FAILURES, 9602921, "a node had lost its place before most others were lost" },
         { FAILURES, 9603725, "one of two nodes is away, beside a former voter" },
+        { FAILURES, 9701290, "a returning node evicts its copy between two repairs" },
     };
 
     family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURE_DEVICE_DRAIN, sum);

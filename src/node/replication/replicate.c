@@ -16,6 +16,8 @@
 #include "node/wal/wal_buffer.h"
 #include "proto/record_codec.h"
 
+#include <assert.h>
+
 #define TOUCH_VALUE_MIN   64u /* bytes; a shorter value goes with its touch */
 #define PREFERRED_READS   2u
 #define RELAYS_UNREAD_MAX 16u
@@ -397,6 +399,7 @@ miss_share(struct worker *w, struct store_txn *t)
                         .win_sent = true };
     uint16_t target[VIEW_REPLICAS_MAX];
 
+    assert(!t->old && !t->changed);
     record_drop_note_miss(w, &r);
     for (unsigned n = view_replicas(w->view, t->key, t->hash, target); n-- > 0;) {
         const struct view_node *replica = &w->view->node[target[n]];
@@ -407,6 +410,22 @@ miss_share(struct worker *w, struct store_txn *t)
         }
     }
     store_unlock(t);
+}
+
+/* True if a replica knows takeovers, but can refuse their copies only after a delete. */
+static bool
+replica_needs_delete(const struct view *v, const struct store_txn *t)
+{
+    uint16_t target[VIEW_REPLICAS_MAX];
+    bool ret = false;
+
+    for (unsigned n = view_replicas(v, t->key, t->hash, target); n-- > 0;) {
+        const struct view_node *replica = &v->node[target[n]];
+
+        ret |= !view_node_is_out(replica) && member_can(&replica->info, CAN_REGIONS) &&
+               !member_can(&replica->info, CAN_MISSES);
+    }
+    return ret;
 }
 
 /* True if the miss has to remove the values that other nodes may have. */
@@ -424,11 +443,11 @@ miss_deletes(const struct exec_ctx *x, const struct store_txn *t, bool ends_key)
         return is_owner || regions_travel(w->node);
     }
     /* An owner that has never been full has evicted no key that a replica may have kept. */
-    bool may_have_evicted = is_owner && store_has_been_full(w->node->store);
+    bool may_have_evicted = store_has_been_full(w->node->store);
     /* A delete would outrank the writes of the other side, or of another region. */
     bool may_lack_writes = w->view->minority || regions_carry_writes(w->node, t->key);
 
-    return may_have_evicted && !may_lack_writes;
+    return is_owner && !may_lack_writes && (may_have_evicted || replica_needs_delete(w->view, t));
 }
 
 void

@@ -154,9 +154,10 @@ tombstone_gc_judge_transit(const struct store_ctx *c, uint64_t hash, const struc
     struct removals_match m = removals_find(&s->removals, r->key, hash);
     uint64_t doubt = m.own < m.exact_above ? m.own : m.exact_above;
     uint64_t changed = touch_last_change(m.exact.version, m.exact.touches, UINT64_MAX);
-    bool is_later = changed >= r->as_of && (changed >= c->wall || c->wall - changed <= span);
+    bool is_later = r->as_of != UINT64_MAX && changed >= r->as_of;
+    bool is_recent = changed >= c->wall || c->wall - changed <= span;
 
-    if (is_later && removal_note_outdates(&m.exact, r->version, r->touches)) {
+    if (is_later && is_recent && removal_note_outdates(&m.exact, r->version, r->touches)) {
         return RECORD_OUTDATED;
     }
     return doubt_applies(newest, r) && doubt_applies(doubt, r) && doubt + span >= c->wall

@@ -18,7 +18,7 @@ static usec_t failed_at;
 
 const struct mutant_row mutant_rows[MUTANTS] = {
     [MUTANT_NONE] = { "none", FAILURES, 0 },
-    [MUTANT_UNKEPT] = { "unkept", FAILURE_CRASH, 0 },
+    [MUTANT_UNKEPT] = { "unkept", FAILURE_CRASH, 205 },
     [MUTANT_SHY] = { "shy", FAILURE_CRASH, 0 },
     [MUTANT_HEEDLESS] = { "heedless", FAILURE_CRASH, 0 },
     [MUTANT_POOLLESS] = { "poolless", FAILURE_CRASH, 0 },

@@ -4,11 +4,14 @@
 #include "node/peer/peers.h"
 #include "node/replication/invalidation.h"
 #include "node/replication/prefix_sync.h"
+#include "node/replication/record_drop.h"
 #include "node/replication/replicate.h"
 #include "node/replication/resync/stand_in.h"
 #include "node/wal/record_convert.h"
 #include "proto/block.h"
 #include "store/store_replication.h"
+
+#include <assert.h>
 
 #define NOTES_MAX  (PEER_BODY_MAX / BLOCK_NOTE) /* in one frame */
 #define READS_MAX  256u                         /* calls of store_read_removals() for one frame */
@@ -92,7 +95,8 @@ value_judge(void *arg, const struct store_record *r)
     if (p->note.version == r->version) {
         /* Only the expiry time is outdated. A tombstone would delete the touched value too, which
          * another node may yet offer. */
-        (void)store_drop_foreign(w->ctx, r->key, p->note.hash, r->version);
+        assert(r->touches < p->note.touches);
+        (void)record_drop(w, r, STORE_DROP_ENDED);
         if (is_primary) {
             replicate_note_gap(w, r->key);
         }
