@@ -146,7 +146,7 @@ bool store_drop_foreign(struct store_ctx *c, struct slice key, uint64_t hash, ui
 enum store_drop_cause {
     STORE_DROP_UNSTORED,   /* it could not be stored: the earlier states go */
     STORE_DROP_DECLINED,   /* it is not worth its memory; only if the key has no record here */
-    STORE_DROP_ENDED,      /* it was stored, and its primary no longer has it */
+    STORE_DROP_ENDED,      /* another node no longer has it: this state goes too */
     STORE_DROP_HANDED_OFF, /* it was stored as unverified, and another node answers for it */
 };
 

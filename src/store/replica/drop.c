@@ -4,19 +4,21 @@
  * A state is a version and the rank of its last touch (store/touch_rank.h).  Tested in
  * t/unit/node/replication/record_drop.c.
  */
+#include "base/num.h"
 #include "store/store_impl.h"
 #include "store/store_pools.h"
 
 #include <assert.h>
 
-/* True if the linked item has a later state than r. */
-static bool
-raw_is_later(const struct store_txn *t, const struct store_record *r)
+/* Returns <0, 0 or >0 if the linked item has an earlier state than r, the same or a later one. */
+static int
+raw_order(const struct store_txn *t, const struct store_record *r)
 {
     uint64_t version = item_load_version(t->raw);
 
-    return version != r->version ? version > r->version
-                                 : item_ext(t->raw, item_meta(t->raw)).touches > r->touches;
+    return version != r->version
+               ? num_order(version, r->version)
+               : num_order(item_ext(t->raw, item_meta(t->raw)).touches, r->touches);
 }
 
 static bool
@@ -25,12 +27,12 @@ raw_must_go(const struct store_txn *t, const struct store_record *r, enum store_
     bool is_unverified = meta_is_unverified(item_meta(t->raw));
 
     if (cause == STORE_DROP_HANDED_OFF) {
-        return is_unverified && !raw_is_later(t, r);
+        return is_unverified && raw_order(t, r) <= 0;
     }
-    if (is_unverified) { /* its value may yet be confirmed, and the note judges its touch */
-        return item_load_version(t->raw) < r->version;
+    if (is_unverified) { /* that very state may yet be confirmed */
+        return raw_order(t, r) < 0;
     }
-    return cause == STORE_DROP_ENDED ? !raw_is_later(t, r) : merge_compare(t, r) < 0;
+    return cause == STORE_DROP_ENDED ? raw_order(t, r) <= 0 : merge_compare(t, r) < 0;
 }
 
 static bool

@@ -95,8 +95,12 @@ value_judge(void *arg, const struct store_record *r)
     if (p->note.version == r->version) {
         /* Only the expiry time is outdated. A tombstone would delete the touched value too, which
          * another node may yet offer. */
-        assert(r->touches < p->note.touches);
-        (void)record_drop(w, r, STORE_DROP_ENDED);
+        struct store_record touched = { .key = r->key,
+                                        .version = r->version,
+                                        .touches = p->note.touches };
+
+        assert(r->touches < touched.touches);
+        (void)record_drop(w, &touched, STORE_DROP_ENDED);
         if (is_primary) {
             replicate_note_gap(w, r->key);
         }
