@@ -60,6 +60,9 @@ may_fail(const struct judge *j, const struct call *c)
             return true;
         }
     }
+    if (e->failure == FAILURE_DEVICE_PAUSES && c->door == e->other && c->verb >= VERB_PREFIX) {
+        return true; /* it has crashed, and may start alone */
+    }
     if (e->failure == FAILURE_JOIN || e->failure == FAILURE_LONE_JOIN) {
         return e->failure == FAILURE_LONE_JOIN && scenario_hits(e, c->door) && c->began < e->ended;
     }

@@ -511,6 +511,10 @@ testbed_mend(struct testbed *t, const struct episode *e)
         } else if (e->failure == FAILURE_DISK_STALLS) {
             host_stall_disk(h, false);
         } else if (!h->running) {
+            bool has_drained = e->failure == FAILURE_DRAIN || e->failure == FAILURE_DEVICE_DRAIN;
+
+            /* Like a new machine, it finds the cluster only by its seeds. */
+            h->seed_set = has_drained && (h->seed_set & e->members) == 0 ? e->seeds : h->seed_set;
             t->paths.site[h->index].has_wrong_keys = e->has_wrong_keys;
             host_start(h);
         }
