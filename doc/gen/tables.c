@@ -180,7 +180,8 @@ page_findings(void)
         "Critical\n\nClients are affected, or data is in danger.",
         "Warning\n\nMost clients are served, but you have to act.",
         "Busy\n\nSomething is under way. Stop no node meanwhile, except to finish an upgrade.",
-        "Note\n\nNothing fails. A healthy cluster may have notes.",
+        "Note\n\nNothing fails. A healthy cluster may have notes. Those with ‡ are normal for a "
+        "full cache, so JSON has them in `normal_states` instead of `findings`.",
     };
 
     page_open("Findings", "For operators: all that `magpiectl status`, the dashboard and the "
@@ -194,7 +195,8 @@ page_findings(void)
             printf("\n## %s\n", levels[f->level]);
             table_open("name|cause|what to do|alert");
         }
-        printf("| `%s`%s", f->name, f->source == FINDING_MERGED ? " †" : "");
+        printf("| `%s`%s%s", f->name, f->source == FINDING_MERGED ? " †" : "",
+               f->flags & FINDING_IS_NORMAL ? " ‡" : "");
         if (f->level < FINDING_BUSY && f->seconds > 0) {
             printf(" (%u s)", f->seconds);
         }

@@ -83,30 +83,46 @@ finding_text_health(const struct finding_list *l)
                                                           : "ok";
 }
 
+static void
+object_put(struct json *j, const struct finding *f)
+{
+    char text[FINDING_TEXT_MAX];
+
+    json_open(j, NULL, '{');
+    json_put_text(j, "kind", f->label);
+    json_put_text(j, "text", finding_text_line(f, text));
+    json_put_text(j, "name", f->name);
+    json_put_text(j, "level", finding_level_word(f->level));
+    text[0] = '\0';
+    if ((finding_table[f->id].flags & FINDING_IS_TERSE) != 0) {
+        snprintf(text, sizeof text, "%s: ", f->label);
+    }
+    json_put_text(j, "cause", words_add(text, f, f->cause));
+    text[0] = '\0';
+    json_put_text(j, "remedy", words_add(text, f, f->remedy));
+    json_close(j, '}');
+}
+
+static void
+array_put(struct json *j, const char *name, const struct finding_list *l, bool wants_normal)
+{
+    json_open(j, name, '[');
+    for (size_t i = 0; i < l->count; i++) {
+        bool is_normal = (finding_table[l->row[i].id].flags & FINDING_IS_NORMAL) != 0;
+
+        if (is_normal == wants_normal) {
+            object_put(j, &l->row[i]);
+        }
+    }
+    json_close(j, ']');
+}
+
 void
 finding_text_json(const struct finding_list *l, struct json *j)
 {
     json_put_text(j, "health", finding_text_health(l));
-    json_open(j, "findings", '[');
-    for (size_t i = 0; i < l->count; i++) {
-        const struct finding *f = &l->row[i];
-        char text[FINDING_TEXT_MAX];
-
-        json_open(j, NULL, '{');
-        json_put_text(j, "kind", f->label);
-        json_put_text(j, "text", finding_text_line(f, text));
-        json_put_text(j, "name", f->name);
-        json_put_text(j, "level", finding_level_word(f->level));
-        text[0] = '\0';
-        if ((finding_table[f->id].flags & FINDING_IS_TERSE) != 0) {
-            snprintf(text, sizeof text, "%s: ", f->label);
-        }
-        json_put_text(j, "cause", words_add(text, f, f->cause));
-        text[0] = '\0';
-        json_put_text(j, "remedy", words_add(text, f, f->remedy));
-        json_close(j, '}');
-    }
-    json_close(j, ']');
+    array_put(j, "findings", l, false);
+    array_put(j, "normal_states", l, true);
 }
 
 /* -- rows -------------------------------------------------------------------------------------- */

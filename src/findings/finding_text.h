@@ -2,7 +2,7 @@
  * finding_text.h - writes findings as sentences, as JSON and as rows of "stats findings", and
  * reads such rows.
  *
- * Tested in t/unit/findings/finding_list.c and t/fuzz/findings.c.
+ * Tested in t/unit/findings/finding_list.c, t/fuzz/findings.c and t/cluster/normal_states.py.
  */
 #pragma once
 #include "base/json.h"
@@ -14,7 +14,8 @@
 const char *finding_text_line(const struct finding *f, char out[FINDING_TEXT_MAX]);
 /* Returns the worst level of a list, or "ok" if it has only notes. */
 const char *finding_text_health(const struct finding_list *l);
-/* Writes the members "health" and "findings". */
+/* Writes the members "health", "findings" and "normal_states".  Scripts raise an alert if
+ * "findings" is not empty, so the rows with FINDING_IS_NORMAL are only in "normal_states". */
 void finding_text_json(const struct finding_list *l, struct json *j);
 
 /* Appends the rows "<index>:name" and so on.  Returns false if out of memory. */

@@ -26,6 +26,7 @@ enum finding_source {
 #define FINDING_IS_LOGGED  1U /* when it begins, because no event in the log stands for it */
 #define FINDING_IS_PRIVATE 2U /* a tenant sees it only if it is the subject */
 #define FINDING_IS_TERSE   4U /* the cause makes sense only after the label */
+#define FINDING_IS_NORMAL  8U /* a healthy cache comes into this state just by filling up */
 
 enum finding_id {
 #define FINDING(name, ...) FINDING_##name,

@@ -36,7 +36,7 @@ def status(server):
 
 def in_status(server):
     report = status(server)
-    return report and {one["name"] for one in report["findings"]}
+    return report and {one["name"] for one in report["findings"] + report["normal_states"]}
 
 
 def in_metrics(server, query=""):

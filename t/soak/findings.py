@@ -40,7 +40,9 @@ def healthy_cluster_has_no_warning():
             end, levels = time.monotonic() + LONG, collections.Counter()
             while time.monotonic() < end:
                 server = gateway if random.random() < 0.1 else random.choice(c.running())
-                levels.update((f["level"], f["name"]) for f in status(server)["findings"])
+                report = status(server)
+                levels.update((f["level"], f["name"])
+                              for f in report["findings"] + report["normal_states"])
                 time.sleep(2)
             tap.note(f"{c.stat('cmd_get')} gets, {c.stat('evictions')} evictions, {dict(levels)}")
             check(levels["note", "full"] > 0 and {level for level, _ in levels} <= {"note", "busy"},

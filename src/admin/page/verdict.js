@@ -14,11 +14,12 @@ function sentence(text, { nodes }) {
     return isName ? text : text[0].toUpperCase() + text.slice(1);
 }
 
-// Returns the server's findings for tell(); at least one.
+// Returns the server's findings, and then its normal states, for tell(); at least one.
 export function findingsOf(view) {
     const count = view.cluster.alive ?? 1;
     const todo = count > 1 ? `${many(count, "node")}, ${copiesText(view)}.` : null;
-    const found = view.verdict.findings.map(({ name, level, cause, remedy }) => ({
+    const all = [...view.verdict.findings, ...(view.verdict.normal_states ?? [])];
+    const found = all.map(({ name, level, cause, remedy }) => ({
         name,
         level: TONES[level] ?? "bad",
         what: `${sentence(cause, view)}.`,

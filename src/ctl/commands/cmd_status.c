@@ -449,6 +449,7 @@ status_say(struct member_poll *poll, const struct status *st, struct err_detail 
         finding_text_json(&st->findings, &s.json);
     } else {
         json_put_raw(&s.json, "findings", SLICE("[]"));
+        json_put_raw(&s.json, "normal_states", SLICE("[]"));
     }
     return output_end(&s, d);
 }
