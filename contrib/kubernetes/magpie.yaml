@@ -161,7 +161,22 @@ spec:
         - name: magpied
           image: "magpie:0.6.0"
           imagePullPolicy: IfNotPresent
-          command: [wait-for-seeds, with-zone, magpied]
+          command:
+            - wait-for-seeds
+            - with-zone
+            - sh
+            - -ec
+            - |
+              # An older server exits on a setting that it lacks, and its image may have any tag.
+              version=$(magpied --version)
+              ignore() { # variable, value
+                test -z "$2" || echo "ignoring $1, which is unknown to $version" >&2
+                unset "$1"
+              }
+              case $version in "magpied 0."[12].*) ignore MAGPIE_INSTALLATION "$MAGPIE_INSTALLATION" ;; esac
+              case $version in "magpied 0."[1-4].*) ignore MAGPIE_OPERATORS "$MAGPIE_OPERATORS" ;; esac
+              exec magpied "$@"
+            - magpied
           env:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}

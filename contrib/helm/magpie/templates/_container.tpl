@@ -38,10 +38,7 @@ projected:
 {{- define "magpie.command" -}}
 {{- $top := first . }}
 {{- $before := rest . }}
-{{- if include "magpie.zoneSource" $top }}{{ $before = append $before "with-zone" }}{{ end }}
-{{- if include "magpie.hasKeys" $top -}}
-# magpied rewrites its key file, and needs the user's name before the password.  So it reads copies,
-# which are replaced when their Secret changes.
+{{- if include "magpie.zoneSource" $top }}{{ $before = append $before "with-zone" }}{{ end -}}
 command:
   {{- range $before }}
   - {{ . }}
@@ -49,6 +46,9 @@ command:
   - sh
   - -ec
   - |
+    {{- if include "magpie.hasKeys" $top }}
+    # magpied rewrites its key file, and needs the user's name before the password.  So it reads
+    # copies, which are replaced when their Secret changes.
     umask 077
     renew() { # file of the Secret, copy, prefix, lines, pattern of a valid line
       text=$(head -n "$4" "/etc/magpie/$1") && copy=/run/magpie/$2 || return
@@ -75,11 +75,21 @@ command:
     }
     renew_all
     while sleep 5 && kill -0 "${$}"; do renew_all || :; done &
+    {{- end }}
+    {{- /*
+    A setting that the chart passes unasked needs a line here.  One that a value asks for, such as
+    pools_file, must stop an older server.  A version that no line names keeps all settings.
+    */}}
+    # An older server exits on a setting that it lacks, and its image may have any tag.
+    version=$(magpied --version)
+    ignore() { # variable, value
+      test -z "$2" || echo "ignoring $1, which is unknown to $version" >&2
+      unset "$1"
+    }
+    case $version in "magpied 0."[12].*) ignore MAGPIE_INSTALLATION "$MAGPIE_INSTALLATION" ;; esac
+    case $version in "magpied 0."[1-4].*) ignore MAGPIE_OPERATORS "$MAGPIE_OPERATORS" ;; esac
     exec magpied "$@"
   - magpied
-{{- else -}}
-command: [{{ append $before "magpied" | join ", " }}]
-{{- end }}
 {{- end }}
 
 {{/* The last rows of "env", and "envFrom". */}}
