@@ -189,7 +189,8 @@ text_store_usual(struct slice rest, struct command *c)
 }
 
 /* If the data length is readable, a bad line also discards the data.  Parsed as a command, the
- * data would cause an extra error reply. */
+ * data would cause an extra error reply.  Without a valid length, the end of the data is unknown.
+ * The connection then closes, so that the data is never executed. */
 static void
 text_store(struct slice rest, struct command *c)
 {
@@ -211,6 +212,7 @@ text_store(struct slice rest, struct command *c)
     if (!num_token_u32(bytes, &value_len) || value_len > VALUE_LEN_MAX) {
         text_fail(c, RPL_BAD_FORMAT);
         c->quiet = false; /* memcached ignores "noreply" in a line that it cannot parse */
+        c->close_after = true;
         return;
     }
     c->has_value = true;

@@ -28,8 +28,9 @@ enum text_result {
  * Parses at most one command from the start of in, which may hold GET_LINE_MAX bytes of one line.
  *
  * Sets *ret and *used only for TEXT_CMD.  An invalid line yields OP_ERROR with its reply; if
- * has_value is set, the caller discards value_len bytes and "\r\n".  A retrieval line is validated
- * before its first key is returned: one bad key, or no key, fails the whole command.
+ * has_value is set, the caller discards value_len bytes and "\r\n".  A storage line without a valid
+ * length sets close_after.  A retrieval line is validated before its first key is returned: one bad
+ * key, or no key, fails the whole command.
  *
  * Sets all members of *ret before meta, unused ones to zero.  Sets meta only for PROTO_META, and
  * key_room only if key points there.

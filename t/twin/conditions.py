@@ -143,6 +143,17 @@ def bad_storage(step):
     return bad_line(found)
 
 
+def lacks_length(step):
+    """A storage line has no valid length, wherever it begins.  "ms KEY" alone does not count."""
+    lines = re.findall(rb"(?:set|add|replace|append|prepend|cas|ms)(?: [^\n]*|\r?\n)",
+                       step.tail + step.request)
+    for found in (_split(line)[0] for line in lines):
+        length = found[2:3] if found[0] == b"ms" else found[4:5] or [b""]
+        if length and not (length[0].isdigit() and int(length[0]) <= 2**31 - 3):
+            return True
+    return False
+
+
 def bad_line(found):
     """True for the words of a malformed storage line with a readable length."""
     at = 2 if found[0] == b"ms" else 4

@@ -9,9 +9,9 @@ import re
 from conditions import (
     BAD, DELAYED, FLUSH, STORAGE, bad_storage, bad_storage_anywhere, bad_storage_before,
     blank_together, body_beyond_header, body_length, closes, counter, cut_off_together, flags,
-    flushed_otherwise, held_back_together, held_together, lacks_key, misaligned, open_counter,
-    reclaimed, short_body, stray_noreply, time_lost, too_few, too_many, wide_flags, wide_time,
-    withdrawn_together, words)
+    flushed_otherwise, held_back_together, held_together, lacks_key, lacks_length, misaligned,
+    open_counter, reclaimed, short_body, stray_noreply, time_lost, too_few, too_many, wide_flags,
+    wide_time, withdrawn_together, words)
 
 OLD = "as 1.6.45; 1.6.18"      # what 1.6.18 does, and 1.6.45 does not any more
 BUG = "not copied; memcached"  # a bug of 1.6.18, and mostly of 1.6.45 too
@@ -150,6 +150,9 @@ OF_ITEMS = (rb"(?:(?!\bERROR\r|CLIENT_ERROR (?!cannot)|SERVER_ERROR|\(closed\)|"
 ME = [(rb"(?<= exp=)-?\d+", b""), (rb" cls=\d+ size=\d+", b"")]  # always different in "me"
 
 LIST = [
+    Difference("bad-length-closes", OURS + ": a storage line without a valid length closes the "
+               "connection; 1.6.46 closes too, and earlier versions execute the data",
+               rb".*", rb".*", rb".*" + BAD + rb"\(closed\)", parts=True, when=lacks_length),
     Difference("short-line", OLD + ": answers ERROR or MN to a line of less than 4 bytes, its end "
                "counted", rb"(?:.*\n)?[^\n]{0,2}\n.*",
                blur=[(rb"(?:CLIENT_ERROR bad command line format|ERROR|MN)\r\n", b"~")]),
@@ -166,9 +169,6 @@ LIST = [
                rb"(?:" + STORAGE + rb"|ms [^\n]*\n.*)",
                rb"(?:(?:CLIENT_)?ERROR.*)?", rb"(?:CLIENT_ERROR.*)?", parts=True,
                when=bad_storage),
-    Difference("noreply-hides-bad-length", OLD + ": noreply hides the complaint about a length "
-               "that cannot be read", rb"[^\n]* noreply *\r?\n.*", rb".*", BAD + rb".*",
-               parts=True),
     Difference("bad-line-data-begun", OLD + ": the same, and the data's last line was not whole "
                "yet", rb".*", rb".*", rb".*", parts=True, when=bad_storage_before),
     Difference("plus-sign", OLD + ": takes a plus in front of any number",
@@ -250,9 +250,6 @@ LIST = [
                rb"(?:m[sgad] [^\n]*|me [^ \n]+ b *\r?)\n.*", rb".*",
                rb"CLIENT_ERROR (?:error decoding key|invalid or duplicate flag|bad command line "
                rb"format)\r\n.*", parts=True, when=lambda s: b"b" in words(s)[2:]),
-    Difference("wide-length", OLD + ": lengths beyond 32 bits wrap", STORAGE, rb".*", rb".*",
-               parts=True, when=lambda s: len(words(s)) > 4 and (
-                   re.fullmatch(rb"\+?\d{10,}|<cas.*", words(s)[4]) is not None)),
     Difference("bin-too-large", OURS + ": the binary protocol counts store_too_large too",
                rb"\x80[\1\2\3\x11\x12\x13\x0e\x0f\x19\x1a].*", counts={"store_too_large": (0, 1)},
                binary=True),

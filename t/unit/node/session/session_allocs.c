@@ -80,7 +80,7 @@ Test(session_allocs, a_request_allocates_nothing)
         { "incr", "incr n 1\r\ndecr n 1\r\n", 0 },
         { "delete and touch", "delete none\r\ntouch small 100\r\n", 0 },
         { "noreply", "set y 0 0 1 noreply\r\n1\r\n", 0 },
-        { "errors", "nonsense\r\nset small 0 0 bad\r\n", 0 },
+        { "errors", "nonsense\r\nset small 0 bad 1\r\nx\r\n", 0 },
         { "mg", "mg small v t f k Oabc\r\nmg none v q\r\nmn\r\n", 0 },
         { "ms", "ms x 2 T100 q\r\nhi\r\nmn\r\n", 0 },
         { "ma and md", "ma n\r\nmd none q\r\n", 0 },
