@@ -129,7 +129,7 @@ META = [
     (b"md K q\r\n", b""),
     (b"mg K q v\r\n", b""),
     (b"mg K N1000 v t\r\n", re.compile(rb"VA 0 t(9\d\d|1000) W\r\n\r\n")),
-    (b"ms K abc\r\n", re.compile(rb"CLIENT_ERROR .*\r\n")),
+    (b"ms K 1 Tabc\r\nx\r\n", re.compile(rb"CLIENT_ERROR .*\r\n")),
     (b"md K\r\n", b"HD\r\n"),
 ]
 
