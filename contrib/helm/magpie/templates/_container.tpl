@@ -86,7 +86,9 @@ command:
       test -z "$2" || echo "ignoring $1, which is unknown to $version" >&2
       unset "$1"
     }
+    {{- if not (include "magpie.isOldImage" $top) }}
     case $version in "magpied 0."[12].*) ignore MAGPIE_INSTALLATION "$MAGPIE_INSTALLATION" ;; esac
+    {{- end }}
     case $version in "magpied 0."[1-4].*) ignore MAGPIE_OPERATORS "$MAGPIE_OPERATORS" ;; esac
     exec magpied "$@"
   - magpied
