@@ -98,6 +98,16 @@ def unknown_login_gains_nothing_by_making_a_node_its_own_seed():
             check_only_repairs(node, "blog")
 
 
+def early_command_costs_the_administrator_no_right():
+    with tenants.files(SHOP) as f:
+        f.users.write_text(USERS)
+        own, absent = free_ports(2)
+        seeds = f"--join=127.0.0.1:{own},127.0.0.1:{absent}"
+        with lost(f, f"--pools-file={f.pools}", f"--cluster-port={own}", seeds) as node:
+            tap.ok(poll(lambda: repairs(node, "root")), "a start script changes a setting")
+            tap.ok(poll(lambda: says(node, "root", b"flush_all") == OK), "all rights follow")
+
+
 def unknown_login_repairs_a_node_over_http():
     with Site(USERS, SHOP, count=1) as s, tenants.files(SHOP) as f:
         f.users.write_text(USERS)
@@ -159,6 +169,7 @@ if __name__ == "__main__":
             unknown_login_repairs_a_gateway_and_gains_nothing,
             unknown_login_repairs_a_node_and_reads_no_key_of_a_tenant,
             unknown_login_gains_nothing_by_making_a_node_its_own_seed,
+            early_command_costs_the_administrator_no_right,
             unknown_login_repairs_a_node_over_http,
             former_tenant_cannot_repair_after_a_restart,
             settings_of_a_gateway_exclude_logins_from_repairs,
