@@ -230,8 +230,9 @@ meta_read(struct slice rest, struct command *c)
     if (c->op == OP_META_SET || c->op == OP_REGION_STORE) {
         bytes = token_next(&rest);
         if (!num_token_u32(bytes, &value_len) || value_len > VALUE_LEN_MAX) {
-            /* See text_store().  memcached's own tests send "ms KEY" alone, and go on. */
-            c->close_after = bytes.len > 0;
+            /* See text_store().  memcached's own tests send "ms KEY" alone, and go on.  But a
+             * number alone is the length after an empty key. */
+            c->close_after = bytes.len > 0 || num_token_u32(c->key, &value_len);
             return RPL_BAD_FORMAT;
         }
         c->has_value = true;

@@ -16,7 +16,8 @@ FORMAT = b"CLIENT_ERROR bad command line format\r\n"
 LINES = [b"%s a 0 0 -1" % word for word in (b"set", b"add", b"replace", b"append", b"prepend")] + [
     b"cas a 0 0 x 1", b"set a 0 0 2147483646", b"set a 0 0 4294967296", b"set a 0 0 1x noreply",
     b"set  0 0 13",  # an empty key leaves the line without a length
-    b"set %s 0 0 x" % (b"k" * 251), b"ms a -1", b"ms a 2147483646 q", b"ms a T0", b"ms  13 T0"]
+    b"set %s 0 0 x" % (b"k" * 251), b"ms a -1", b"ms a 2147483646 q", b"ms a T0", b"ms  13 T0",
+    b"ms  13"]
 
 
 def check(server, name):
