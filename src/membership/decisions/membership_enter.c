@@ -112,7 +112,9 @@ empty_follow(struct membership *c)
         s->cluster = c->ring->agreed.cluster;
         s->quorum = ENTER_UNKNOWN;
     }
-    if (s->quorum != ENTER_FILLED && own && own->run == c->self.nonce && !c->out.view_stale) {
+    bool view_has_this_run = own && own->run == c->self.nonce && !c->out.view_stale;
+
+    if (s->quorum != ENTER_FILLED && view_has_this_run) {
         bool has_none = c->self.first_run >= c->self.nonce || own->state == RING_JOINING;
 
         s->quorum = (has_none || s->quorum == ENTER_EMPTY) && view_quorum_orphaned_count(v) > 0
@@ -159,8 +161,9 @@ entered_step(struct membership *c, usec_t now)
         (c->self.phase == PHASE_SYNCING && !membership_others_serve(c))) {
         a = answer_get(c, now);
     }
-    if (c->saved->was_out && a.worth[START_LAST][WRITE_LEVEL_ALL] == START_HIDDEN &&
-        c->start->awaited.count > 0 &&
+    bool hides_values = c->saved->was_out && a.worth[START_LAST][WRITE_LEVEL_ALL] == START_HIDDEN;
+
+    if (hides_values && c->start->awaited.count > 0 &&
         membership_gone_since(c, c->start->awaited.id[0], now) != INT64_MAX) {
         note_once(c, MEMBERSHIP_BEHIND, true);
     }

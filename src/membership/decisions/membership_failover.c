@@ -98,6 +98,7 @@ newcomers_without_place(const struct membership *c)
 static usec_t
 replacement_time(const struct membership *c, node_id id, usec_t since, bool leaves_orphans)
 {
+    assert(since != INT64_MAX); /* it is known to be gone */
     usec_t at = since + SETTINGS_LIVE(c->settings->cluster.rereplicate_after) + restart_time(c, id);
     const struct view_node *n = view_find_node(c->view, id);
 
@@ -131,6 +132,7 @@ depose_step(struct membership *c, usec_t now)
         if (since == INT64_MAX || (membership_replicas(c) < 2 && op->state != RING_JOINING)) {
             continue;
         }
+        assert(op->kind == RING_ENTRY_MEMBER && op->node != c->self.id);
         if (since < said && llabs(now - said) < MEMBERSHIP_NEWS_FRESH) {
             membership_wake_by(c, said + MEMBERSHIP_NEWS_FRESH);
             continue; /* its entry is newer than its death: it is coming back */
@@ -293,6 +295,13 @@ absent_since(struct membership *c, const struct ring_entry *op, usec_t now)
                                                : INT64_MAX;
 }
 
+/* True if this node may take absent members off the ring after that time. */
+static bool
+may_remove_after(const struct membership *c, usec_t after)
+{
+    return after != 0 && c->life->stage == STOP_NONE && c->self.phase == PHASE_UP;
+}
+
 /* So that new nodes can join a minority, gives up those that it has missed for remove_dead_after.
  * Those that have announced their stops go sooner, each for one new node.
  * With quorum keys it must not: those nodes may be granting locks behind a partition. */
@@ -300,9 +309,9 @@ static void
 minority_step(struct membership *c, usec_t now)
 {
     usec_t after = SETTINGS_LIVE(c->settings->cluster.remove_dead_after);
+    bool may_go_on_alone = c->majority->state == MAJORITY_NO && !c->view->quorum.is_used;
 
-    if (after == 0 || c->majority->state != MAJORITY_NO || c->view->quorum.is_used ||
-        c->life->stage != STOP_NONE || c->self.phase != PHASE_UP || !any_node_joins(c)) {
+    if (!may_remove_after(c, after) || !may_go_on_alone || !any_node_joins(c)) {
         return;
     }
     int newcomers = newcomers_without_place(c);
@@ -316,7 +325,9 @@ minority_step(struct membership *c, usec_t now)
             membership_is_due(c, since + after + restart_time(c, op->node), now)) {
             continue;
         }
-        if (newcomers <= 0 || !swim_member_find(c->swim, op->node, &m) || m.state != MEMBER_LEFT) {
+        bool has_announced = swim_member_find(c->swim, op->node, &m) && m.state == MEMBER_LEFT;
+
+        if (newcomers <= 0 || !has_announced) {
             return;
         }
         newcomers--;
@@ -361,9 +372,10 @@ forget_step(struct membership *c, usec_t now)
     usec_t after = SETTINGS_LIVE(c->settings->cluster.remove_dead_after);
     struct array gone = { 0 }; /* node_id: the set must not change while it is read */
 
-    if (after == 0 || c->life->stage != STOP_NONE || c->self.phase != PHASE_UP ||
-        !membership_majority_decides(c, now) || membership_quorum_keeps_dead(c) ||
-        !membership_is_due(c, c->failover->forget_next, now)) {
+    if (!may_remove_after(c, after) || !membership_majority_decides(c, now)) {
+        return;
+    }
+    if (membership_quorum_keeps_dead(c) || !membership_is_due(c, c->failover->forget_next, now)) {
         return;
     }
     c->failover->forget_next = now + membership_scale(c, FORGET_EVERY);
@@ -384,9 +396,10 @@ forget_step(struct membership *c, usec_t now)
         /* The stamp rises only slightly: the node's own entry wins if it returns, and concurrent
          * removals are nearly identical. */
         node_id id = ((node_id *)gone.items)[i];
+        const struct ring_entry *op = ring_entries_find(c->ops, id);
 
-        membership_request_removal(
-            c, id, ring_entries_find(c->ops, id)->stamp + MEMBERSHIP_VERDICT_STEP, now);
+        assert(op != NULL); /* a removal replaces an entry, and deletes none */
+        membership_request_removal(c, id, op->stamp + MEMBERSHIP_VERDICT_STEP, now);
     }
     free(gone.items);
 }

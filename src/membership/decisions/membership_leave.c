@@ -183,21 +183,28 @@ has_last_copies(const struct membership *c)
     return c->view->orphans || membership_ring_strands(c, node_is_self, node_stays);
 }
 
+/* True if the ring could not go on without this node's last copies of quorum keys, or its vote. */
+static bool
+quorum_needs_handover(const struct membership *c)
+{
+    bool quorum_goes_on =
+        c->view->quorum.is_used && !c->view->orphans && membership_stopped_most_go_on(c);
+
+    return quorum_goes_on && (has_last_copies(c) || !membership_majority_remains(c) ||
+                              membership_stopped_yields_to_locks(c));
+}
+
 /* True if this node may give up its place at a temporary stop: a node of the majority remains. */
 static bool
 entry_can_go(const struct membership *c)
 {
     const struct view *v = c->view;
 
+    assert(c->life->stage != STOP_NONE);
     for (uint16_t i = 0; v->replicas > 1 && !v->minority && i < v->count; i++) {
         if (node_stays(c, &v->node[i])) {
-            /* The ring could not go on without the last copies of quorum keys, or without votes. */
-            bool is_needed = v->quorum.is_used && !v->orphans && membership_stopped_most_go_on(c) &&
-                             (has_last_copies(c) || !membership_majority_remains(c) ||
-                              membership_stopped_yields_to_locks(c));
-
             return c->self.weight > 0
-                       ? is_needed || !membership_stopped_stays(c, c->self.id, false)
+                       ? quorum_needs_handover(c) || !membership_stopped_stays(c, c->self.id, false)
                        : c->settings->cluster.witness;
         }
     }
@@ -211,8 +218,9 @@ entry_give_up(struct membership *c, usec_t now)
     if (!entry_is_kept(c) || !membership_others_serve(c)) {
         return false;
     }
-    if (c->life->stage == STOP_KEEPING && now < c->deadline->until && entry_can_go(c) &&
-        (has_last_copies(c) || !membership_majority_remains(c) ||
+    bool may_drain = c->life->stage == STOP_KEEPING && now < c->deadline->until && entry_can_go(c);
+
+    if (may_drain && (has_last_copies(c) || !membership_majority_remains(c) ||
          membership_ring_lacks_quorum(c, true))) {
         membership_life_on(c, LIFE_ON_DRAIN);
         MEMBERSHIP_NOTE(c, MEMBERSHIP_DRAINS);
@@ -239,10 +247,11 @@ static bool
 last_offers_are_due(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c);
-    bool is_deposed = own && !cluster_entry_is_serving(own) && own->state != RING_JOINING &&
-                      !c->change->has_drained;
+    bool has_lost_place = own && !cluster_entry_is_serving(own) && own->state != RING_JOINING;
+    bool is_deposed = has_lost_place && !c->change->has_drained;
     bool may_have = c->life->stage == STOP_DRAINING ? is_deposed : own && c->view->fallback;
 
+    assert(c->life->stage != STOP_NONE);
     if (!may_have || !membership_others_serve(c)) {
         return false;
     }
@@ -251,8 +260,9 @@ last_offers_are_due(struct membership *c, usec_t now)
 
         return (c->out.view_stale || parts) && transfer_awaits(c, UNFINISHED_OFFERS, now);
     }
-    if ((c->life->stage == STOP_DRAINING || c->view->orphans) && !c->leave->offers_last &&
-        transfer_may_go_on(c, now)) {
+    bool needs_offers = c->life->stage == STOP_DRAINING || c->view->orphans;
+
+    if (needs_offers && !c->leave->offers_last && transfer_may_go_on(c, now)) {
         c->leave->offers_last = true;
         membership_anti_entropy_request(c, REASON_STOP_LAST_COPIES, now);
     }
@@ -448,9 +458,9 @@ membership_leave_has_handed_over(const struct membership *c)
      * stays the successor of some keys. */
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
         bool is_successor = n->in_ring && (n->place == RING_UP || n->place == RING_LEAVING);
+        bool takes_keys = (n->serving || is_successor) && n->info.weight > 0;
 
-        if ((n->serving || is_successor) && n->info.weight > 0 &&
-            (n->state != MEMBER_ALIVE || !node_stays(c, n))) {
+        if (takes_keys && (n->state != MEMBER_ALIVE || !node_stays(c, n))) {
             return false;
         }
     }
@@ -459,13 +469,16 @@ membership_leave_has_handed_over(const struct membership *c)
     /* A later ring gives keys that had no serving owner to nodes that have not copied them. */
     bool has_new_owners = c->leave->orphaned_ring != 0 && c->leave->orphaned_ring != v->ring_id;
 
-    return has_finished && is_current && !has_new_owners && membership_others_serve(c) &&
-           !copies_are_due(c);
+    if (!has_finished || !is_current || has_new_owners) {
+        return false;
+    }
+    return membership_others_serve(c) && !copies_are_due(c);
 }
 
 static void
 leave_end(struct membership *c, usec_t now)
 {
+    assert(c->life->stage != STOP_NONE && !c->life->has_left);
     if (c->change->kind != CHANGE_NONE && c->change->last_at == now) {
         MEMBERSHIP_NOTE(c, MEMBERSHIP_UNFINISHED, .change = UNFINISHED_RING); /* as in a crash */
     }
@@ -605,8 +618,10 @@ membership_leave_step(struct membership *c, usec_t now)
     } else {
         goes_on = hand_over_goes_on(c, now);
     }
-    if (!c->life->has_left &&
-        (!goes_on || voters_are_silent(c, now) || membership_is_due(c, c->deadline->at, now))) {
+    if (c->life->has_left) {
+        return;
+    }
+    if (!goes_on || voters_are_silent(c, now) || membership_is_due(c, c->deadline->at, now)) {
         leave_end(c, now);
     }
 }

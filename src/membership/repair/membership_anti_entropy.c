@@ -100,6 +100,7 @@ membership_anti_entropy_request(struct membership *c, enum membership_reason rea
 {
     struct membership_anti_entropy *s = c->anti_entropy;
 
+    assert((size_t)reason < sizeof reasons / sizeof *reasons);
     if (reasons[reason].nodes == NODES_OTHERS) {
         s->compare_round++;
     } else if (c->self.phase == PHASE_JOINING || c->self.weight == 0) {

@@ -207,8 +207,10 @@ membership_coverage_on_view(const struct membership *c, struct view *v)
         n->is_behind = n->known_as != is && (!serves || repair_is_owed(c, n));
         assert(!has_all || !n->is_behind);
         /* A node that has been dead since before this one left has handed nothing over. */
-        if (n->is_behind && n->info.id != c->self.id && n->info.weight > 0 &&
-            (n->state < MEMBER_DEAD || n->since > uncovered->clear_at)) {
+        bool has_run_since = n->state < MEMBER_DEAD || n->since > uncovered->clear_at;
+        bool is_other_owner = n->info.id != c->self.id && n->info.weight > 0;
+
+        if (n->is_behind && is_other_owner && has_run_since) {
             lag = n->has_stayed ? VIEW_LAG_NOTED : VIEW_LAG_ANY;
             v->lag = lag > v->lag ? lag : v->lag;
             v->lags_since_split |= n->known_as == 0 && !n->has_stayed;

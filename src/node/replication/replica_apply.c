@@ -226,6 +226,13 @@ replica_apply_want(struct replica_apply *in, uint64_t hash)
     }
 }
 
+/* True for a spare copy that a full node would evict at once. */
+static bool
+copy_lacks_room(struct store *s, const struct store_record *r)
+{
+    return r->standing == STORE_SPARE && store_is_full(s) && !store_pool_is_reserved(s, r->key);
+}
+
 /* Applies a record that comes without its value. */
 static void
 record_verify(struct worker *w, struct replica_apply *in, const struct source *from,
@@ -235,13 +242,13 @@ record_verify(struct worker *w, struct replica_apply *in, const struct source *f
     uint64_t hash = store_hash(r->key);
     bool is_replicated = arrival_is_replicated(from->how);
     bool has_value = verdict == STORE_MERGED || verdict == STORE_OLDER;
+    bool lacks_value = verdict == STORE_MISSING || verdict == STORE_PURGED;
 
     if (has_value && r->touches != 0) {
         wal_buffer_put_touch(w->node->wal, w->index, w->ctx, r);
     }
     /* An older value may be the last acknowledged one, so it stays until the new one comes. */
-    if (is_replicated && (verdict == STORE_MISSING || verdict == STORE_PURGED) &&
-        worker_level_of(w, r->key) != WRITE_LEVEL_ONE) {
+    if (is_replicated && lacks_value && worker_level_of(w, r->key) != WRITE_LEVEL_ONE) {
         in->lacking = from->id + 1;
         return;
     }
@@ -254,8 +261,7 @@ record_verify(struct worker *w, struct replica_apply *in, const struct source *f
         if (w->view && w->view->was_away) { /* it may be from the last run */
             request_dedup_miss(w->node->requests, hash, w->now);
         }
-    } else if (!is_replicated || r->standing != STORE_SPARE || !store_is_full(w->node->store) ||
-               store_pool_is_reserved(w->node->store, r->key)) {
+    } else if (!is_replicated || !copy_lacks_room(w->node->store, r)) {
         replica_apply_want(in, hash);
     }
 }
@@ -407,6 +413,18 @@ relay_as_of(int64_t sent_ms)
     return is_time ? store_version_of_time((sent_ms - RELAY_AGE_MS) * USEC_PER_MSEC) : 0;
 }
 
+/* Hides a merged record that the primary may have replaced. write is NULL for one of a page. */
+static void
+doubtful_record_hide(struct worker *w, const struct peer_frame *write, const struct source *from,
+                     const struct record *r)
+{
+    if (from->is_early || tombstone_is_only_here(w, r)) {
+        (void)store_mark_unverified(w->ctx, r->key, store_hash(r->key), r->version);
+    } else if (w->view && (write == NULL || write->ring != w->view->ring_digest)) {
+        foreign_record_hide(w, r->key);
+    }
+}
+
 enum replica_apply_end
 replica_apply_records(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
                       struct slice body, enum arrival how, bool *ret_refused)
@@ -463,10 +481,8 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
             *ret_refused = true;
         } else if (record_enter(w, in, &from, &r, &here, ret_refused) == REPLICA_APPLY_MORE) {
             end = REPLICA_APPLY_MORE;
-        } else if (from.is_early || tombstone_is_only_here(w, &r)) {
-            (void)store_mark_unverified(w->ctx, r.key, store_hash(r.key), r.version);
-        } else if (w->view && (!told || f->ring != w->view->ring_digest)) {
-            foreign_record_hide(w, r.key);
+        } else {
+            doubtful_record_hide(w, told ? f : NULL, &from, &r);
         }
     }
     if (page.as_of != 0) {
@@ -496,6 +512,7 @@ value_end(struct worker *w, struct replica_apply *in, struct replica_apply_value
     struct replica_apply_value *v = *at;
     bool whole = how == VALUE_WHOLE;
 
+    assert(in->count > 0);
     *at = v->next;
     in->count--;
     if (whole && v->from.request != 0) {

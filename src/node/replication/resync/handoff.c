@@ -356,6 +356,16 @@ handoff_on_reply(struct link *l, const struct peer_frame *f, struct slice body)
 
 /* -- the walk ---------------------------------------------------------------------------------- */
 
+/* True if this node goes on holding the key. */
+static bool
+key_stays_here(const struct view *v, struct slice key, uint64_t hash)
+{
+    const struct view_node *self = &v->node[v->self];
+    bool keeps_place = self->in_ring && (self->info.phase != PHASE_DRAINING || v->keeps_keys);
+
+    return keeps_place && view_holds(v, key, hash);
+}
+
 static void
 walk_record(void *arg, const struct store_record *r)
 {
@@ -388,9 +398,7 @@ walk_record(void *arg, const struct store_record *r)
     if (primary == v->self) {
         p->offers->hidden += !handoff_revive(w, r->key, hash, 0);
     } else if (primary == VIEW_NO_NODE ||
-               (!view_lacks(v, primary, r->key, hash, true) && v->node[v->self].in_ring &&
-                (v->node[v->self].info.phase != PHASE_DRAINING || v->keeps_keys) &&
-                view_holds(v, r->key, hash))) {
+               (!view_lacks(v, primary, r->key, hash, true) && key_stays_here(v, r->key, hash))) {
         return; /* no owner serves the key: this node will, or offers it to the one that does */
     } else if (v->node[primary].state == MEMBER_ALIVE &&
                !member_can(&v->node[primary].info, CAN_OFFERS)) {

@@ -119,10 +119,11 @@ record_leave(const struct offer *o, const struct store_record *r, uint64_t hash)
     struct worker *w = o->w;
     const struct view *v = w->view;
     uint16_t replica[VIEW_REPLICAS_MAX];
+    bool sender_keeps_it = (o->frame->flags & (PEER_STAYS | PEER_PRESENT)) == PEER_STAYS;
+    bool sender_takes_over = sender_keeps_it && !v->node[o->sender].serving &&
+                             ring_owner(v->next, r->key, hash) == o->sender;
 
-    if ((o->frame->flags & (PEER_STAYS | PEER_PRESENT)) != PEER_STAYS ||
-        v->node[o->sender].serving || ring_owner(v->next, r->key, hash) != o->sender ||
-        worker_level_of(w, r->key) != WRITE_LEVEL_ONE ||
+    if (!sender_takes_over || worker_level_of(w, r->key) != WRITE_LEVEL_ONE ||
         !record_decline(w, ARRIVAL_SPARE_OFFER, *r)) {
         return false;
     }
@@ -140,10 +141,11 @@ record_is_declined(const struct offer *o, const struct store_record *r)
     struct worker *w = o->w;
     node_id absent = w->view->stand_in.absent;
     bool is_kept = worker_level_of(w, r->key) != WRITE_LEVEL_ONE;
-
+    bool is_from_replica = (o->frame->flags & PEER_PRESENT) && w->view->node[o->sender].serving;
     /* A stand-in has had every acknowledged write of the keys that it owns. */
-    if (!(o->frame->flags & PEER_PRESENT) || !w->view->node[o->sender].serving ||
-        (is_kept && (absent == 0 || absent == o->head.from)) ||
+    bool may_be_last_copy = is_kept && (absent == 0 || absent == o->head.from);
+
+    if (!is_from_replica || may_be_last_copy ||
         !record_decline(w, is_kept ? ARRIVAL_SPARE_OFFER : ARRIVAL_OFFER, *r)) {
         return false;
     }

@@ -61,10 +61,11 @@ stray_mark(const struct sweep *s, const struct store_record *r)
 {
     const struct view *v = s->view;
     uint64_t hash = store_hash(r->key);
+    bool is_current = view_primary(v, r->key, hash) == v->self ||
+                      (view_holds(v, r->key, hash) && view_has_held(v, r->key, hash));
 
-    if (view_primary(v, r->key, hash) != v->self &&
-        !(view_holds(v, r->key, hash) && view_has_held(v, r->key, hash)) &&
-        store_mark_unverified(s->ctx, r->key, hash, UINT64_MAX)) {
+    assert(v->self != VIEW_NO_NODE);
+    if (!is_current && store_mark_unverified(s->ctx, r->key, hash, UINT64_MAX)) {
         metric_add(&s->node->maintenance, M_STRAYS, 1);
         if (s->has_marked) {
             restored_note_confirmed(s->node, v, r);
@@ -210,7 +211,9 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
     }
     walk->has_served = view_is_serving(v);
     s.resumes = v->self != VIEW_NO_NODE && v->node[v->self].info.phase == PHASE_JOINING;
-    if (v->self == VIEW_NO_NODE || (s.resumes && !(v->past_lost && v->restored.marks))) {
+    bool waits_for_ring = s.resumes && !(v->past_lost && v->restored.marks);
+
+    if (v->self == VIEW_NO_NODE || waits_for_ring) {
         return more;
     }
     copy_keep_follow_pools(n, v);

@@ -4,6 +4,7 @@
 #include "node/wal/wal_buffer.h"
 #include "store/store_flash.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #define LANES        (PEER_LANES - 1)
@@ -42,6 +43,7 @@ pull_begin(struct worker *w)
 static void
 pulls_end(struct worker *w, unsigned count)
 {
+    assert(w->wal_waits.expected >= count * LOG_BYTES); /* each has begun in this worker */
     w->wal_waits.expected -= count * LOG_BYTES;
     atomic_fetch_sub(&w->node->pulls, count);
 }
@@ -100,11 +102,18 @@ window_has_room(const struct page_lanes *all, const struct worker *w)
     size_t each = all->page_bytes > PAGE_SCAN_BYTES ? all->page_bytes : PAGE_SCAN_BYTES;
     size_t of_node = atomic_load(&w->node->pulls) * each;
 
-    return all->flight == 0 ||
-           (all->flight * each < FLIGHT_MAX && flow_window_has_room(&all->window) &&
-            pages_fit_the_log(w) &&
-            of_node < SETTINGS_LIVE(w->node->settings->store.memory_limit) / FLIGHT_SHARE &&
-            (!w->flash || store_room(w->node->store, 2 * (of_node + each)) != STORE_ROOM_NONE));
+    assert(all->flight <= LANES);
+    if (all->flight == 0) {
+        return true;
+    }
+    bool fits_link = all->flight * each < FLIGHT_MAX && flow_window_has_room(&all->window);
+    bool fits_memory =
+        of_node < SETTINGS_LIVE(w->node->settings->store.memory_limit) / FLIGHT_SHARE;
+
+    if (!fits_link || !pages_fit_the_log(w) || !fits_memory) {
+        return false;
+    }
+    return !w->flash || store_room(w->node->store, 2 * (of_node + each)) != STORE_ROOM_NONE;
 }
 
 /* Counts the request, and sets the time of the next one. */
@@ -115,6 +124,7 @@ pace_follow(struct worker *w, struct page_lanes *all, struct lane *sent)
     usec_t from = lead->next > w->now - CATCH_UP ? lead->next : w->now - CATCH_UP;
     usec_t by_cost = from + 2 * (lead->cost_usec < COST_MAX ? lead->cost_usec : COST_MAX);
 
+    assert(sent->pull.id != 0);
     sent->charged = all->page_bytes < PAGE_SCAN_BYTES ? all->page_bytes : PAGE_SCAN_BYTES;
     usec_t by_rate = page_pull_charge(w, (int64_t)sent->charged, from);
 
@@ -156,6 +166,7 @@ reply_count(struct worker *w, struct page_lanes *all, const struct lane *a)
 {
     usec_t by_rate = page_pull_charge(w, (int64_t)a->pull.bytes - (int64_t)a->charged, 0);
 
+    assert(all->flight > 0);
     if (a->pull.bytes > 2 * PAGE_SCAN_BYTES && by_rate > all->lead->next) {
         all->lead->next = by_rate;
     }

@@ -6,6 +6,8 @@
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
 
+#include <assert.h>
+
 #define STEP_BUCKETS 2048U
 #define STEP_BYTES   (256U << 10) /* of records, as if all values were wanted */
 #define STEP_PAUSE   USEC_PER_MSEC
@@ -29,6 +31,7 @@ key_has_room(const struct worker *w, struct slice key)
     const struct pools *pools = settings_pools(w->node->settings);
     unsigned id = pools != NULL ? pools_id_of(pools, key) : POOLS_DEFAULT;
 
+    assert(id < POOLS_IDS);
     return (w->view->parting.pools[id / 64] >> id % 64 & 1) != 0;
 }
 
@@ -38,12 +41,14 @@ record_offer(void *arg, const struct store_record *r)
     struct step *s = arg;
     const struct worker *w = s->p->worker;
     uint64_t hash = store_hash(r->key);
+    bool must_outlast = !r->tombstone && worker_level_of(w, r->key) != WRITE_LEVEL_ONE;
 
-    if (r->tombstone || worker_level_of(w, r->key) == WRITE_LEVEL_ONE || !key_has_room(w, r->key) ||
-        !key_is_orphaned(w->view, r->key, hash) ||
-        (!worker_has_value(w, r->key, hash) &&
-         restored_worth(w->node, w->view, r) != START_TO_VERIFY)) {
+    if (!must_outlast || !key_has_room(w, r->key) || !key_is_orphaned(w->view, r->key, hash)) {
         return;
+    }
+    if (!worker_has_value(w, r->key, hash) &&
+        restored_worth(w->node, w->view, r) != START_TO_VERIFY) {
+        return; /* it may be outdated */
     }
     struct link *l = peers_at(s->p, view_primary(w->view, r->key, hash));
 

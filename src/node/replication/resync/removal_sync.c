@@ -86,10 +86,10 @@ value_judge(void *arg, const struct store_record *r)
     const struct proof *p = arg;
     struct worker *w = p->w;
     bool is_primary = view_primary(w->view, r->key, p->note.hash) == w->view->self;
+    bool may_judge = is_primary || (p->frame->flags & PEER_RELAYED) != 0;
     struct store_record tombstone = store_tombstone_over(w->ctx, r->key, r->version);
 
-    if (r->tombstone || !removal_note_outdates(&p->note, r->version, r->touches) ||
-        (!is_primary && (p->frame->flags & PEER_RELAYED) == 0)) {
+    if (r->tombstone || !may_judge || !removal_note_outdates(&p->note, r->version, r->touches)) {
         return;
     }
     if (p->note.version == r->version) {
