@@ -23,7 +23,7 @@ enum state { NONE, OLDER, WRITTEN, TOUCHED, TOUCHED_AGAIN, STATES };
 struct row {
     enum store_drop_cause cause;
     enum state held, dropped;
-    bool is_on_flash;
+    bool is_on_flash, is_unverified;
 };
 
 static const char *const options[] = { "memory_limit=8m", "cluster=yes", NULL };
@@ -153,8 +153,9 @@ recover(void)
 static bool
 row_begin(const struct row *row)
 {
-    snprintf(name, sizeof name, "cause %d, state %d held, %d dropped%s", row->cause, row->held,
-             row->dropped, row->is_on_flash ? ", on flash" : "");
+    snprintf(name, sizeof name, "cause %d, state %d held, %d dropped%s%s", row->cause, row->held,
+             row->dropped, row->is_on_flash ? ", on flash" : "",
+             row->is_unverified ? ", unverified" : "");
     flash_rig_init(&rig, &n, 16U << 20, options);
     flash_rig_kill(&rig);
     rig.has_log = true;
@@ -169,8 +170,8 @@ row_begin(const struct row *row)
         flash_rig_move(&rig, KEY);
         cr_assert_neq(flash_rig_place(&rig, KEY), 0);
     }
-    if (row->cause == STORE_DROP_HANDED_OFF) {
-        (void)store_mark_unverified(n.worker->ctx, KEY, store_hash(KEY), UINT64_MAX);
+    if (row->is_unverified) {
+        cr_assert(store_mark_unverified(n.worker->ctx, KEY, store_hash(KEY), UINT64_MAX));
     }
     struct store_record dropped = record_of(row->dropped);
 
@@ -180,11 +181,24 @@ row_begin(const struct row *row)
 static enum state
 state_expected(const struct row *row)
 {
-    bool stays = row->cause == STORE_DROP_DECLINED   ? true
-                 : row->cause == STORE_DROP_UNSTORED ? row->held >= row->dropped
-                                                     : row->held > row->dropped;
+    /* An unverified state may yet be confirmed, unless another node has taken it. */
+    bool takes_that_state = row->cause == STORE_DROP_HANDED_OFF ||
+                            (row->cause == STORE_DROP_ENDED && !row->is_unverified);
+    bool takes_none = row->cause == STORE_DROP_DECLINED ||
+                      (row->cause == STORE_DROP_HANDED_OFF && !row->is_unverified);
+    bool stays =
+        takes_none || row->held > row->dropped || (row->held == row->dropped && !takes_that_state);
 
     return stays ? row->held : NONE;
+}
+
+static bool
+result_expected(const struct row *row)
+{
+    if (row->cause == STORE_DROP_HANDED_OFF) {
+        return state_expected(row) == NONE;
+    }
+    return row->cause != STORE_DROP_DECLINED || row->held == NONE;
 }
 
 /* A node that was away offers each earlier state. */
@@ -202,9 +216,10 @@ earlier_states_check(const struct row *row, const char *when)
 static void
 row_check(const struct row *row)
 {
-    bool is_noted = row_begin(row) && row->cause != STORE_DROP_HANDED_OFF;
+    bool is_noted = result_expected(row) && row->cause != STORE_DROP_HANDED_OFF;
     enum state expected = state_expected(row);
 
+    cr_expect_eq(row_begin(row), result_expected(row), "%s", name);
     cr_expect_eq(state_held(), expected, "%s", name);
     if (is_noted) {
         earlier_states_check(row, "at once");
@@ -225,9 +240,11 @@ cause_check(enum store_drop_cause cause)
             if (cause >= STORE_DROP_ENDED && held < dropped) {
                 continue; /* these causes are for a state that the node has had */
             }
-            row_check(&(struct row){ cause, held, dropped, false });
+            row_check(&(struct row){ cause, held, dropped, false, false });
             if (held != NONE) {
-                row_check(&(struct row){ cause, held, dropped, true });
+                row_check(&(struct row){ cause, held, dropped, true, false });
+                row_check(&(struct row){ cause, held, dropped, false, true });
+                row_check(&(struct row){ cause, held, dropped, true, true });
             }
         }
     }
@@ -257,7 +274,7 @@ Test(record_drop, state_that_arrives_after_all_outlasts_a_recovery)
 {
     for (enum state s = WRITTEN; s <= TOUCHED; s++) {
         for (enum store_drop_cause c = STORE_DROP_UNSTORED; c <= STORE_DROP_DECLINED; c++) {
-            cr_assert(row_begin(&(struct row){ c, NONE, s, false }));
+            cr_assert(row_begin(&(struct row){ c, NONE, s, false, false }));
             cr_expect_eq(state_merge(s), STORE_MERGED, "%s", name);
             recover();
             cr_expect_eq(state_held(), s, "%s", name);
