@@ -26,7 +26,7 @@ import tap  # noqa: E402
 
 RELEASES = releases.since("0.4.0")
 FOLDERS = ("t/scenarios", "t/cluster", "t/system")  # the slowest first
-KINDS = ("wording", "corrected", "race")
+KINDS = ("wording", "internal", "corrected", "race")
 HANG_SECONDS = 1800
 
 
