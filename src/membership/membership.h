@@ -51,7 +51,8 @@ enum membership_event_kind {
     MEMBERSHIP_FACTS,             /* it began (on) or ceased (!on) to gossip single ring entries */
     MEMBERSHIP_STALLED,           /* its requests get no decision, so it uses facts */
     MEMBERSHIP_SLOW_DISK,         /* it has sent a vote before that was saved */
-    MEMBERSHIP_MERGED,            /* the ring of another cluster has replaced this node's */
+    MEMBERSHIP_MERGED,            /* the ring of another cluster has replaced this node's; on: it
+                                     drops its values, because tenants may have written any key */
     MEMBERSHIP_NO_LEASE,          /* the voters have ceased (on) or begun (!on) to answer */
     MEMBERSHIP_ORPHANED,          /* quorum keys wait (on) for absent owners, or no longer (!on) */
     MEMBERSHIP_OUTAGE,            /* this node gave up waiting for the nodes of its last run */

@@ -430,11 +430,14 @@ enum store_lone {
     STORE_LONE_YIELDS = 2,  /* its values give way to any record, and leave no note */
     STORE_LONE_LOGGED = 4,  /* its files would bring all that back; holds for one call longer */
     STORE_LONE_MIXED = 8,   /* its values are not all unverified yet, and look like the cluster's */
+    STORE_LONE_DROPS = 16,  /* its values go with its removals: store_distrust_lone_life() */
 };
 
 /* Call before the node uses the cluster's ring. A former member is like the other side of a split,
  * and forgets only its flushes and deleted prefixes. */
 void store_end_lone_life(struct store *s, bool was_member, usec_t now);
+/* Call right after that, if the values must not enter the cluster. False if none would have. */
+bool store_distrust_lone_life(struct store *s);
 /* Returns true while the ownership walk has to wait. are_marked: none is due. One thread. */
 bool store_step_lone_life(struct store_ctx *c, bool are_marked, unsigned budget);
 /* Call when the ownership walk has ended, before the resync. From then on only unverified records

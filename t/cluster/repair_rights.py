@@ -108,6 +108,42 @@ def early_command_costs_the_administrator_no_right():
             tap.ok(poll(lambda: says(node, "root", b"flush_all") == OK), "all rights follow")
 
 
+def tenant_keeps_nothing_from_an_isolated_node_without_pools():
+    with Site(USERS, SHOP + BLOG, count=1) as s, tenants.files() as f:
+        f.users.write_text(USERS)
+        port = free_ports(1)[0]
+        keys = [b"blog:%d" % number for number in range(50)]
+        with lost(f, f"--cluster-port={port}") as node, connect(node, "shop") as shop:
+            tap.ok(poll(lambda: all(shop.set(key, b"x") == b"STORED\r\n" for key in keys)),
+                   "the node serves every login")
+            claim = b"config set operators=shop"
+            tap.ok(b"not met its cluster" in says(node, "shop", claim), "but makes no operator")
+            tap.is_(says(node, "shop", b"config set join=127.0.0.1:%d" % port), OK, "its own seed")
+            tap.ok(poll(lambda: node.ctl("--user=shop", "sync-status")[0] == 0), "it is a cluster")
+            tap.ok(b"not met its cluster" in says(node, "shop", claim), "nor then")
+            says(node, "shop", b"cluster join " + s.cluster.seeds(None).encode())
+            tap.ok(poll(lambda: "2 nodes" in node.ctl("--user=root", "sync-status")[1]
+                        and node.ctl("--user=root", "sync-status")[0] == 0), "it joins")
+            for server in node, s.server(0):
+                found = [key for key in keys if says(server, "blog", b"mg " + key) != b"EN\r\n"]
+                tap.is_(found, [], "the foreign keys miss")
+
+
+def node_without_pools_founds_no_cluster_without_them():
+    """The node with the lowest id founds the cluster, so each of two ids gets its turn."""
+    with tenants.files(SHOP) as f:
+        f.users.write_text(USERS)
+        for first, second in "ab", "ba":
+            ports = free_ports(2)
+            options = "--operators=root", "--join=" + ",".join(f"127.0.0.1:{p}" for p in ports)
+            with (lost(f, *options, f"--cluster-port={ports[0]}", f"--node-id={first}") as bare,
+                  lost(f, *options, f"--cluster-port={ports[1]}", f"--node-id={second}",
+                       f"--pools-file={f.pools}") as other):
+                for node in bare, other:
+                    tap.ok(poll(lambda n=node: ("w", b"shop:k") in rights(n, "shop")),
+                           "the tenant is served")
+
+
 def unknown_login_repairs_a_node_over_http():
     with Site(USERS, SHOP, count=1) as s, tenants.files(SHOP) as f:
         f.users.write_text(USERS)
@@ -170,6 +206,8 @@ if __name__ == "__main__":
             unknown_login_repairs_a_node_and_reads_no_key_of_a_tenant,
             unknown_login_gains_nothing_by_making_a_node_its_own_seed,
             early_command_costs_the_administrator_no_right,
+            tenant_keeps_nothing_from_an_isolated_node_without_pools,
+            node_without_pools_founds_no_cluster_without_them,
             unknown_login_repairs_a_node_over_http,
             former_tenant_cannot_repair_after_a_restart,
             settings_of_a_gateway_exclude_logins_from_repairs,

@@ -338,6 +338,9 @@ votes_log(const struct membership_event *n)
     } else if (n->kind == MEMBERSHIP_SLOW_DISK) {
         log_line(LOG_LEVEL_WARNING, "cluster: vote not saved within %d ms, check the disk; sent "
                  "it anyway", (int)(CONSENSUS_SAVE_WAIT / USEC_PER_MSEC));
+    } else if (n->kind == MEMBERSHIP_MERGED && n->on) {
+        log_line(LOG_LEVEL_WARNING, "cluster: joins a cluster with pools, and drops its values: "
+                 "without pools_file, it has let every login write every key");
     } else if (n->kind == MEMBERSHIP_MERGED) {
         log_line(LOG_LEVEL_NOTICE, "cluster: met a larger or older cluster; this node joins it "
                  "with its records");

@@ -72,6 +72,16 @@ foreign_files_yield(struct membership *c, usec_t now)
     membership_start_on_foreign_files(c);
 }
 
+/* True if the tenants of the members' pools have had all rights here, as this node had no pools. */
+static bool
+logins_were_unchecked(const struct membership *c)
+{
+    bool admits_all = c->node->auth != NULL && c->self.operators == 0 &&
+                      c->self.asks.of[CLUSTER_SET_POOLS] == 0;
+
+    return admits_all && membership_others_with_pools(c) != NULL;
+}
+
 /* Uses a copy of these entries, with the changes. draft: 0 if they are the agreed ones. */
 static void
 ring_use(struct membership *c, const struct ring_entries *entries,
@@ -81,7 +91,7 @@ ring_use(struct membership *c, const struct ring_entries *entries,
     bool is_first = c->ring->agreed.generation == 0 && c->self.phase == PHASE_JOINING;
     const struct vote_ring *was = is_first ? &c->saved->rings.vote.ring : &c->ring->agreed;
     enum start_worth worth = membership_rival_worth(c, was, now);
-    bool is_foreign = worth == START_FOREIGN;
+    bool is_foreign = worth == START_FOREIGN, drops_values = false;
 
     if (!copy) {
         metric_add(c->metrics, M_MALLOC_FAILS, 1);
@@ -92,9 +102,10 @@ ring_use(struct membership *c, const struct ring_entries *entries,
         foreign_files_yield(c, now);
     } else if (c->node && c->self.weight > 0 && worth == START_YIELDING) {
         store_end_lone_life(c->node->store, ring_entries_find(entries, c->self.id) != NULL, now);
+        drops_values = logins_were_unchecked(c) && store_distrust_lone_life(c->node->store);
     }
     if (was->generation != 0 && was->cluster != status_of(c)->ring.cluster) {
-        MEMBERSHIP_NOTE(c, MEMBERSHIP_MERGED);
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_MERGED, .on = drops_values);
         c->self.first_run = c->self.nonce; /* its files have no write of that cluster */
         c->out.tell_ready |= c->self.phase != PHASE_JOINING;
         membership_complete_on_merge(c, is_foreign ? 0 : was->cluster, status_of(c)->ring.cluster);

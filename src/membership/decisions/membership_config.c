@@ -5,6 +5,7 @@
 #include "membership/gossip/membership_barrier.h"
 #include "membership/gossip/membership_members.h"
 #include "membership/knowledge/membership_life.h"
+#include "membership/knowledge/membership_others.h"
 #include "membership/knowledge/membership_ring.h"
 #include "membership/repair/membership_anti_entropy.h"
 #include "node/core/node.h"
@@ -49,7 +50,11 @@ membership_config_first(const struct membership *c)
                              .replicas = (uint8_t)asks->of[CLUSTER_SET_REPLICAS] };
     struct ring_terms terms = ring_entry_terms(&op);
 
-    terms.rules = cluster_config_rules_digest(asks);
+    /* A node that lacks its pools_file must not found a cluster that refuses all tenants. */
+    const struct member_info *other = membership_others_with_pools(c);
+    bool lacks_pools = asks->of[CLUSTER_SET_POOLS] == 0 && other != NULL;
+
+    terms.rules = cluster_config_rules_digest(lacks_pools ? &other->asks : asks);
     ring_entry_set_terms(&op, terms);
     return op;
 }

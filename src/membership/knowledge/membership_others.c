@@ -98,6 +98,18 @@ membership_others_ready(const struct membership *c)
     return true;
 }
 
+const struct member_info *
+membership_others_with_pools(const struct membership *c)
+{
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
+        if (m.state < MEMBER_DEAD && m.info->weight > 0 && cluster_config_is_known(&m.info->asks) &&
+            m.info->asks.of[CLUSTER_SET_POOLS] != 0) {
+            return m.info;
+        }
+    }
+    return NULL;
+}
+
 bool
 membership_self_is_lowest(const struct membership *c)
 {

@@ -22,6 +22,8 @@ bool membership_others_hide(const struct membership *c);
 /* True if all other live nodes of the next ring have finished their resync for it, and no failover
  * is due. */
 bool membership_others_ready(const struct membership *c);
+/* Returns a live node that owns keys and asks for pools, or NULL. */
+const struct member_info *membership_others_with_pools(const struct membership *c);
 /* True if this node has the lowest id of all live nodes. */
 bool membership_self_is_lowest(const struct membership *c);
 /* Returns how many other nodes join at the same time; 0 unless this node's entry is JOINING. */

@@ -305,6 +305,26 @@ lockout_check(const struct exec_ctx *x, const struct settings *draft, struct err
     return e ? e : config_guard_check_peers(x->worker->view, n->gateways, n->settings, draft, d);
 }
 
+/* Without operators, an isolated node gives all rights to a login that its cluster may know as a
+ * tenant. That login must not make them last, also not by first making the node its own seed. */
+static err_t
+isolation_check(const struct exec_ctx *x, const struct settings *draft, struct err_detail *d)
+{
+    struct node *n = x->worker->node;
+
+    if (!x->client->is_logged_in || n->settings->auth.operators[0] != '\0') {
+        return ERR_OK;
+    }
+    if (draft->auth.operators[0] != '\0' && n->rights.is_isolated) {
+        return err_set(d, ERR_DENIED,
+                       "operators: this node has not met its cluster; change the configuration");
+    }
+    if (!settings_equal(draft, n->settings, &setting_table[SETTING_join])) {
+        n->rights.is_repaired = true;
+    }
+    return ERR_OK;
+}
+
 static void
 config_set(struct exec_ctx *x, struct slice changes, bool spreads, struct reply *r)
 {
@@ -322,7 +342,7 @@ config_set(struct exec_ctx *x, struct slice changes, bool spreads, struct reply 
     if (spreads && relay_pending(w->node->config.relay) > 0) {
         r->code = RPL_CLUSTER_BUSY;
     } else if (changes_parse(draft, changes, &d) || request_check(w, draft, spreads, &d) ||
-               lockout_check(x, draft, &d) ||
+               lockout_check(x, draft, &d) || isolation_check(x, draft, &d) ||
                (is_own && node_config_commit(w->node, client_address(x->client), &d))) {
         blob_reply(w, buf_printf(&w->blob, "CLIENT_ERROR %s\r\n", d.text), r);
     } else if (spreads) {

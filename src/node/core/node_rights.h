@@ -42,7 +42,7 @@ struct node_rights_table {
 struct node_rights {
     _Atomic(const struct node_rights_table *) table;
     _Atomic uint64_t view;    /* number of the last one that was followed */
-    _Atomic bool is_repaired; /* by a login that may be a tenant: node/session/rights.c */
+    _Atomic bool is_repaired; /* a login that may be a tenant has changed the seeds */
     struct node_rights_table *tables;
     struct rights_news news; /* of that view */
     const char *names;

@@ -115,20 +115,6 @@ command_is_repair(const struct client *d, const struct command *c)
            !seeds_name_file(rest);
 }
 
-/* True for a repair that can make a node a cluster of its own. */
-static bool
-repair_changes_seeds(const struct command *c)
-{
-    struct slice rest = c->args;
-
-    for (struct slice word; c->op == OP_CONFIG && (word = token_next(&rest)).len > 0;) {
-        if (slice_is(slice_before(word, '='), "join")) {
-            return true;
-        }
-    }
-    return c->op == OP_CLUSTER;
-}
-
 /* Also turns flush_all into the flush of the tenant's pools. */
 static bool
 keyless_admit(struct client *d, struct command *c)
@@ -195,7 +181,7 @@ command_admit(struct client *d, struct command *c, struct worker_mark *mark)
     struct tenant *t = d->tenant;
 
     if (t->may_repair && command_is_repair(d, c)) {
-        if (!route_has_key(c) && repair_changes_seeds(c)) {
+        if (c->op == OP_CLUSTER) { /* exec_config.c does the same for the setting join */
             d->worker->node->rights.is_repaired = true;
         }
         return true;

@@ -22,13 +22,25 @@ store_end_lone_life(struct store *s, bool was_member, usec_t now)
     }
 }
 
+bool
+store_distrust_lone_life(struct store *s)
+{
+    bool has_values = store_is_lone(s, STORE_LONE_FORGETS) && store_is_lone(s, STORE_LONE_YIELDS);
+
+    if (has_values) {
+        s->lone |= STORE_LONE_DROPS;
+    }
+    return has_values;
+}
+
 /* A delayed flush is about to be forgotten, so it takes effect early. */
 static void
 record_sweep(void *arg, const struct store_record *r)
 {
     struct store_ctx *c = arg;
+    bool must_go = r->tombstone || store_is_lone(c->store, STORE_LONE_DROPS);
 
-    if ((r->tombstone && r->version <= c->store->lone_until) || store_flush_due(c) != INT64_MAX) {
+    if ((must_go && r->version <= c->store->lone_until) || store_flush_due(c) != INT64_MAX) {
         (void)store_drop_foreign(c, r->key, store_hash(r->key), r->version);
     }
 }
@@ -66,7 +78,7 @@ store_step_lone_life(struct store_ctx *c, bool are_marked, unsigned budget)
         if (s->lone & STORE_LONE_YIELDS) {
             removals_clear(&s->removals);
         }
-        s->lone &= ~(unsigned)STORE_LONE_FORGETS;
+        s->lone &= ~(unsigned)(STORE_LONE_FORGETS | STORE_LONE_DROPS);
     }
     return !are_marked && (s->lone & STORE_LONE_FORGETS);
 }
