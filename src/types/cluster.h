@@ -81,7 +81,7 @@ enum cluster_gap {
 #define CLUSTER_BEHIND (1u << 26)
 /* Likewise: it has lost its files or its place, and may have copied only from nodes that hide. */
 #define CLUSTER_EMPTY (1u << 28)
-/* Likewise: it serves, but refuses some quorum keys until more of their owners do. */
+/* Likewise: it serves, but refuses some quorum keys until other nodes have resynced. */
 #define CLUSTER_REFUSES (1u << 27)
 #define CLUSTER_START_BITS \
     (CLUSTER_HIDES | CLUSTER_BEHIND | CLUSTER_EMPTY | CLUSTER_REFUSES | CLUSTER_FOUNDED)

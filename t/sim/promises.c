@@ -172,6 +172,7 @@ kinds_run(struct totals *sum)
         { FAILURES, 9602248, "a node stops while its successor has yet to copy its keys" },
         { FAILURES, 9602921, "a node had lost its place before most others were lost" },
         { FAILURES, 9603725, "one of two nodes is away, beside a former voter" },
+        { FAILURES, 10001167, "the voters wait for the offers of a slow resync" },
         { FAILURES, 9701290, "a returning node evicts its copy between two repairs" },
     };
 

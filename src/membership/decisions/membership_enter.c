@@ -151,6 +151,18 @@ answer_get(struct membership *c, usec_t now)
     return a;
 }
 
+/* True if this node refuses quorum keys until other nodes have resynced. A starting node cannot
+ * tell, because it takes all groups without a majority for orphaned. */
+static bool
+self_refuses(const struct view *v)
+{
+    const struct view_quorum *q = &v->quorum;
+    /* The voters confirm no epoch while any node has records to offer. */
+    bool awaits_offers = q->is_overdue && !q->is_agreed && !q->lacks_lease;
+
+    return q->is_used && view_is_serving(v) && (q->owns_orphans || awaits_offers);
+}
+
 static enum start_action
 entered_step(struct membership *c, usec_t now)
 {
@@ -169,10 +181,7 @@ entered_step(struct membership *c, usec_t now)
     }
     loss_follow(c, &a);
     empty_follow(c);
-    /* A starting node cannot tell, because it takes all groups without a majority for orphaned. */
-    bit_announce(c, CLUSTER_REFUSES,
-                 c->view->quorum.is_used && c->view->quorum.owns_orphans &&
-                     view_is_serving(c->view));
+    bit_announce(c, CLUSTER_REFUSES, self_refuses(c->view));
     return a.action;
 }
 
