@@ -180,8 +180,8 @@ page_findings(void)
         "Critical\n\nClients are affected, or data is in danger.",
         "Warning\n\nMost clients are served, but you have to act.",
         "Busy\n\nSomething is under way. Stop no node meanwhile, except to finish an upgrade.",
-        "Note\n\nNothing fails. A healthy cluster may have notes. Those with ‡ are normal for a "
-        "full cache, so JSON has them in `normal_states` instead of `findings`.",
+        ("Note\n\nNothing fails. A healthy cluster may have notes. Those with ‡ are normal for a "
+         "full cache, so JSON has them in `normal_states` instead of `findings`."),
     };
 
     page_open("Findings", "For operators: all that `magpiectl status`, the dashboard and the "

@@ -9,8 +9,8 @@
 bool
 record_drop(struct worker *w, const struct store_record *r, enum store_drop_cause cause)
 {
-    /* The store logs an item that it removes.  Of any other state, the log may have an earlier
-     * one whose eviction it has missed. */
+    /* The store logs an item that it removes.  In any other case, the log may still have an
+     * earlier state of the key, because it can miss an eviction. */
     bool was_stored = cause == STORE_DROP_ENDED || cause == STORE_DROP_HANDED_OFF;
 
     if (!store_drop_record(w->ctx, r, cause)) {

@@ -425,6 +425,19 @@ doubtful_record_hide(struct worker *w, const struct peer_frame *write, const str
     }
 }
 
+/* Returns true for a write that comes too late, and for a version above limit from a sender with a
+ * wrong clock. write is NULL for a record of a page. */
+static bool
+record_is_untimely(struct worker *w, const struct peer_frame *write, const struct record *r,
+                   uint64_t limit, int64_t sent_ms)
+{
+    if (write != NULL && record_is_late(w, write, r)) {
+        metric_add(&w->metrics, M_COPIES_REFUSED, 1);
+        return true;
+    }
+    return r->version > limit && !clock_skew_admits(w, r, sent_ms, write == NULL);
+}
+
 enum replica_apply_end
 replica_apply_records(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
                       struct slice body, enum arrival how, bool *ret_refused)
@@ -458,11 +471,8 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
             record_drop_note_miss(w, &r);
             continue;
         }
-        bool is_late = told && record_is_late(w, f, &r);
-
-        if (is_late || (r.version > limit && !clock_skew_admits(w, &r, page.now_ms, !told))) {
+        if (record_is_untimely(w, told ? f : NULL, &r, limit, page.now_ms)) {
             *ret_refused = true;
-            metric_add(&w->metrics, M_COPIES_REFUSED, is_late);
             continue;
         }
         if (told && record_lacks_ids(w, f, &r)) {

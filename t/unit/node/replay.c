@@ -14,6 +14,7 @@
 #include "node/wal/wal_buffer.h"
 #include "node/wal/wal_upkeep.h"
 #include "proto/block.h"
+#include "store/replica/removals.h"
 #include "store/store_replication.h"
 #include <criterion/new/assert.h>
 
@@ -60,6 +61,9 @@ copy_note(struct copy *c, const struct entry *entry)
             (void)store_drop_foreign(c->e.ctx, key, entry->hash, entry->version);
             c->notes++;
             return;
+        }
+        if ((store_hash(key) ^ REMOVALS_MISS_BITS) == entry->hash) {
+            return; /* a write has found no key, which removes nothing */
         }
     }
     cr_assert(eq(u64, entry->version, 0), "a note of no key");
