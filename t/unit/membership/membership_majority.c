@@ -162,7 +162,8 @@ Test(membership_majority, dead_nodes_keep_their_entries_until_the_new_ones_have_
     start(5);
     seeds(5, 3, 4);
     pass(80 * SEC);
-    cr_expect(!in_minority(3) && places(3) == 5);
+    cr_expect(not(in_minority(3)));
+    cr_expect(places(3) == 5);
     world.node[5].copies_late = false;
     pass(20 * SEC);
     agree(3, 3);
