@@ -92,7 +92,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
             member[k].info.features |=
                 store_has_been_full(m->node[k].node->store) * CLUSTER_PARTIAL;
         }
-        member[k].state = m->dead[k] ? MEMBER_DEAD : MEMBER_ALIVE;
+        member[k].state = !m->dead[k] ? MEMBER_ALIVE : m->has_left[k] ? MEMBER_LEFT : MEMBER_DEAD;
         memcpy(member[k].info.host, op.host, sizeof op.host);
     }
     v = view_next(m->node[i].node->view, ++m->view, mesh_id(i), member, m->count, ops);

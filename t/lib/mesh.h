@@ -44,6 +44,7 @@ struct mesh {
     bool              lacks_later_writes;       /* a node of that ring has lost its files */
     bool              hides[MESH_MAX];          /* its restored records at level all */
     bool              parts[MESH_MAX];          /* it stops, and keeps its place and its keys */
+    bool              has_left[MESH_MAX];       /* if dead: it has announced its stop */
     bool              lacks_room;               /* ... and hands none over */
     enum view_lag     lag;
     usec_t            former_since;             /* if set, the nodes have served all keys */

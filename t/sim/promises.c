@@ -173,6 +173,7 @@ kinds_run(struct totals *sum)
         { FAILURES, 9602921, "a node had lost its place before most others were lost" },
         { FAILURES, 9603725, "one of two nodes is away, beside a former voter" },
         { FAILURES, 10001167, "the voters wait for the offers of a slow resync" },
+        { FAILURES, 10201764, "the half with the lowest id stops for good" },
         { FAILURES, 9701290, "a returning node evicts its copy between two repairs" },
     };
 

@@ -66,7 +66,7 @@ enum vote {
 static bool
 majority_is_here(const struct membership *c, enum vote which)
 {
-    size_t voters = voters_count(c), seen = 0, votes = 0;
+    size_t voters = voters_count(c), seen = 0, votes = 0, stopped = 0;
     bool has_lowest = false;
 
     for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
@@ -87,11 +87,14 @@ majority_is_here(const struct membership *c, enum vote which)
             here |= op->node == c->self.id;
         }
         votes += here;
+        stopped += !here && swim_member_find(c->swim, op->node, &m) && m.state == MEMBER_LEFT;
         has_lowest |= seen++ == 0 && here;
     }
     bool may_go_alone = voters <= 2 && !(c->view->quorum.is_used && former_voter_is_away(c));
+    bool has_no_rival = votes + stopped == voters && !c->view->quorum.is_used;
+    bool wins_tie = has_lowest || may_go_alone || has_no_rival;
 
-    return 2 * votes > voters || (2 * votes == voters && (has_lowest || may_go_alone));
+    return 2 * votes > voters || (2 * votes == voters && wins_tie);
 }
 
 bool

@@ -3,7 +3,8 @@
  *
  * Only a majority changes ring entries, so the two sides of a partition cannot depose each other.
  * The voters are the nodes that own keys, dead ones included. Of two equal halves, the one with the
- * lowest id counts as the majority. Of two nodes, each does. With keys at level quorum, that holds
+ * lowest id counts as the majority. Without keys at level quorum, a half also does if all other
+ * voters have announced their stops. Of two nodes, each is a majority. With quorum keys, that holds
  * only if no former voter is away, and only the up to five voters of cluster/consensus.h count. A
  * witness counts while it is one of those.
  *

@@ -88,6 +88,20 @@ layout_of(const struct worker *w, uint32_t *ret_nodes)
     return hash_bytes(parts, sizeof parts) | 1;
 }
 
+/* True if most nodes may be serving behind a partition. Nodes that have announced their stops are
+ * not, and get the deletion when they resync. Quorum keys need their majority in any case. */
+static bool
+majority_may_be_elsewhere(const struct view *v)
+{
+    unsigned stopped = 0, unheard = 0;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        stopped += n->in_ring && n->state == MEMBER_LEFT;
+        unheard += n->in_ring && (n->state == MEMBER_SUSPECT || n->state == MEMBER_DEAD);
+    }
+    return v->minority && (stopped == 0 || unheard > 0 || v->quorum.is_used);
+}
+
 /* True if the ring gives the action a meaning. Otherwise keys would be left out silently. */
 static bool
 view_is_usable(const struct view *v, enum walk_action action)
@@ -100,7 +114,7 @@ view_is_usable(const struct view *v, enum walk_action action)
     if (action == WALK_LIST) {
         return serves && (!v->orphans || v->fallback);
     }
-    return serves && !v->minority && !isolation_holds(v);
+    return serves && !majority_may_be_elsewhere(v) && !isolation_holds(v);
 }
 
 /* -- the course -------------------------------------------------------------------------------- */

@@ -211,6 +211,21 @@ Test(membership_stopped, stopped_nodes_of_a_full_cluster_are_replaced_while_half
     }
 }
 
+/* In a split, the lowest id would make the other half the majority. */
+Test(membership_stopped, half_that_goes_on_is_no_minority_if_the_lowest_id_has_stopped)
+{
+    cluster_with_disks(4, "2", "all", true);
+    replace_late();
+    for (int i = 0; i < NODES; i++) {
+        set(i, "rereplicate_after", "30s");
+    }
+    stop_in_turn(0, 2, 0);
+    pass(10 * SEC);
+    cr_expect(not(world.node[2].view->minority));
+    pass(35 * SEC);
+    agree(2, 2);
+}
+
 Test(membership_stopped, stopped_nodes_are_replaced_within_seconds_if_locks_are_refused)
 {
     cluster_with_disks(5, "3", "quorum", true);

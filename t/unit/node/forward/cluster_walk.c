@@ -241,6 +241,20 @@ Test(cluster_walk, minority_deletes_nothing, .init = begin)
     cr_expect_str_eq(got(&client), INCOMPLETE);
 }
 
+Test(cluster_walk, minority_deletes_once_all_others_are_known_to_have_stopped, .init = begin)
+{
+    m.minority = m.has_left[1] = true;
+    node_fail_over(1);
+    node_fail_over(2);
+    (void)ask(&client, "delete_prefix k:\r\n");
+    pass(10 * USEC_PER_SEC);
+    cr_expect_str_eq(got(&client), INCOMPLETE, "node 2 may run behind a cut");
+    m.has_left[2] = true;
+    mesh_settle(&m);
+    cr_expect_eq(strncmp(ask(&client, "delete_prefix k:\r\n"), "DELETED ", 8), 0);
+    cr_expect_gt(store_prefix_changes(m.node[0].node->store), 0);
+}
+
 Test(cluster_walk, deletion_frees_all_replicas_and_a_dry_run_none, .init = begin)
 {
     cr_expect_str_eq(ask(&client, "delete_prefix k: dry_run\r\n"), "FOUND 600\r\n");
