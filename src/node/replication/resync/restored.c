@@ -78,9 +78,11 @@ last_run_worth(const struct view *v, struct slice key, uint64_t hash, enum write
     if (of[level] == START_HIDDEN && !most_owners_have_files(v, key, hash)) {
         return START_HIDDEN;
     }
-    /* Every majority has one of so many successors, and all those that return have offered. */
-    bool is_handed_over = v->restored.has_handed_over && 2 * s.count >= v->saved->replicas &&
-                          of[WRITE_LEVEL_ALL] != START_HIDDEN;
+    /* Every majority has one of so many successors, and all those that return have offered. If none
+     * returns, their silence says nothing, and an older record must not take this one's place. */
+    bool successors_vouch = 2 * s.count >= v->saved->replicas && s.gone < s.count;
+    bool is_handed_over =
+        v->restored.has_handed_over && successors_vouch && of[WRITE_LEVEL_ALL] != START_HIDDEN;
     /* Once the key has moved, any of the nodes that are gone may have been its replicas. */
     bool is_lost = of[level] == START_IF_CONFIRMED &&
                    (2 * s.gone > v->saved->replicas || v->restored.has_lost_place);
