@@ -175,6 +175,7 @@ kinds_run(struct totals *sum)
         { FAILURES, 10001167, "the voters wait for the offers of a slow resync" },
         { FAILURES, 10201764, "the half with the lowest id stops for good" },
         { FAILURES, 10302857, "the only node that took the keys over loses its files" },
+        { FAILURES, 10303705, "a replica drains to nodes that are then lost, and returns" },
         { FAILURES, 9701290, "a returning node evicts its copy between two repairs" },
     };
 

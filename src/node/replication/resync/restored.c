@@ -20,7 +20,7 @@ restored_as_of(const struct worker *w, struct slice key)
 /* The other owners of a key that served when this node's last run ended. */
 struct successors {
     unsigned count;
-    unsigned gone; /* for good, or without their files */
+    unsigned gone; /* for good, or without their files, or after a drain */
     bool has_run_on;
 };
 
@@ -37,7 +37,7 @@ successors_of(const struct view *v, struct slice key, uint64_t hash)
 
         if (was->serving && is != &v->node[v->self]) {
             s.count++;
-            s.gone += !is || is->info.first_run > was->info.nonce ||
+            s.gone += !is || !is->in_ring || is->info.first_run > was->info.nonce ||
                       (is->state >= MEMBER_DEAD && !is->in_next);
             s.has_run_on |= is && is->serving && is->info.nonce == was->info.nonce;
         }
@@ -78,14 +78,15 @@ last_run_worth(const struct view *v, struct slice key, uint64_t hash, enum write
     if (of[level] == START_HIDDEN && !most_owners_have_files(v, key, hash)) {
         return START_HIDDEN;
     }
+    bool most_are_gone = 2 * s.gone > v->saved->replicas;
     /* Every majority has one of so many successors, and all those that return have offered. If none
-     * returns, their silence says nothing, and an older record must not take this one's place. */
-    bool successors_vouch = 2 * s.count >= v->saved->replicas && s.gone < s.count;
+     * returns, and they were too few to write alone, this record is the last of its version. */
+    bool successors_decide =
+        2 * s.count >= v->saved->replicas && (s.gone < s.count || most_are_gone);
     bool is_handed_over =
-        v->restored.has_handed_over && successors_vouch && of[WRITE_LEVEL_ALL] != START_HIDDEN;
+        v->restored.has_handed_over && successors_decide && of[WRITE_LEVEL_ALL] != START_HIDDEN;
     /* Once the key has moved, any of the nodes that are gone may have been its replicas. */
-    bool is_lost = of[level] == START_IF_CONFIRMED &&
-                   (2 * s.gone > v->saved->replicas || v->restored.has_lost_place);
+    bool is_lost = of[level] == START_IF_CONFIRMED && (most_are_gone || v->restored.has_lost_place);
 
     return is_handed_over || is_lost ? START_IF_CONFIRMED : START_TO_VERIFY;
 }
