@@ -176,6 +176,7 @@ kinds_run(struct totals *sum)
         { FAILURES, 10201764, "the half with the lowest id stops for good" },
         { FAILURES, 10302857, "the only node that took the keys over loses its files" },
         { FAILURES, 10303705, "a replica drains to nodes that are then lost, and returns" },
+        { FAILURE_STOP_LOST, 10400209, "drained nodes return, and the last one does not" },
         { FAILURES, 9701290, "a returning node evicts its copy between two repairs" },
     };
 

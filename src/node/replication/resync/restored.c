@@ -69,6 +69,11 @@ last_run_worth(const struct view *v, struct slice key, uint64_t hash, enum write
     if (s.has_run_on) {
         return START_TO_VERIFY;
     }
+    /* Two replicas both have each write at quorum. Once the key has moved, drains may have left it
+     * on a single node, so one that is missing casts the same doubt as at level all. */
+    if (level == WRITE_LEVEL_QUORUM && v->saved->replicas == 2 && v->restored.has_lost_place) {
+        level = WRITE_LEVEL_ALL;
+    }
     if (level != WRITE_LEVEL_QUORUM) {
         bool is_handed_over =
             level == WRITE_LEVEL_ALL && v->restored.has_handed_over && s.count > 0;
@@ -78,15 +83,15 @@ last_run_worth(const struct view *v, struct slice key, uint64_t hash, enum write
     if (of[level] == START_HIDDEN && !most_owners_have_files(v, key, hash)) {
         return START_HIDDEN;
     }
-    bool most_are_gone = 2 * s.gone > v->saved->replicas;
+    /* Once the key has moved, any of the nodes that are gone may have been its replicas. */
+    bool majority_may_be_gone = 2 * s.gone > v->saved->replicas || v->restored.has_lost_place;
+    bool is_lost = of[level] == START_IF_CONFIRMED && majority_may_be_gone;
     /* Every majority has one of so many successors, and all those that return have offered. If none
      * returns, and they were too few to write alone, this record is the last of its version. */
     bool successors_decide =
-        2 * s.count >= v->saved->replicas && (s.gone < s.count || most_are_gone);
+        2 * s.count >= v->saved->replicas && (s.gone < s.count || majority_may_be_gone);
     bool is_handed_over =
         v->restored.has_handed_over && successors_decide && of[WRITE_LEVEL_ALL] != START_HIDDEN;
-    /* Once the key has moved, any of the nodes that are gone may have been its replicas. */
-    bool is_lost = of[level] == START_IF_CONFIRMED && (most_are_gone || v->restored.has_lost_place);
 
     return is_handed_over || is_lost ? START_IF_CONFIRMED : START_TO_VERIFY;
 }
