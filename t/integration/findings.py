@@ -649,10 +649,13 @@ def flushed_region():
 
 def region_that_sends_nothing():
     """One of its nodes lacks the setting, which only that region can see."""
-    with Regions("eu", "us", **NAMED) as r:
+    with Regions("eu", "us", weight=1000, **NAMED) as r:
         r.fronts = {"eu": [r["eu"].node(0)]}
-        r["eu"].add(regions=None, weight=1)  # as the primary of the status, it would refuse that
+        r["eu"].add(regions=None, weight=1)
         r["eu"].agree()
+        r["eu"].rest()
+        # The primary of the sender's name answers its status. The new node would refuse that.
+        tap.is_(r["eu"].owners([b"us"]), {b"us": 0}, "the node with the setting answers")
         r["us"].kill(0)
         r["us"].start(0)
         shows(r["us"].node(0), "region_unknown", seconds=180)
