@@ -44,8 +44,8 @@ struct mesh {
     bool              lacks_later_writes;       /* a node of that ring has lost its files */
     bool              hides[MESH_MAX];          /* its restored records at level all */
     bool              parts[MESH_MAX];          /* it stops, and keeps its place and its keys */
-    bool              has_left[MESH_MAX];       /* if dead: it has announced its stop */
     bool              lacks_room;               /* ... and hands none over */
+    bool              has_left[MESH_MAX];       /* if dead: it has announced its stop */
     enum view_lag     lag;
     usec_t            former_since;             /* if set, the nodes have served all keys */
     bool              is_behind[MESH_MAX], has_served[MESH_MAX];
