@@ -13,6 +13,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import tap  # noqa: E402
 from cluster import AGREE, CTL, free_ports  # noqa: E402
 from demos import PATIENT, demo_ports, gone, nodes_of  # noqa: E402
+from regions import Regions  # noqa: E402
 from screen import Screen, needs_tmux  # noqa: E402
 from server import Server, program_exists, wait_until  # noqa: E402
 
@@ -51,6 +52,14 @@ def prompt():
         with open(history) as file:
             tap.ok("get" in file.read() and os.stat(history).st_mode & 0o77 == 0,
                    "the history is kept, for its owner alone")
+
+
+def tab_completes_a_region():
+    with Regions("eu", "us-east") as r, \
+            Screen(CTL, "-s", "127.0.0.1:%d" % r["eu"].node(0).port, "shell") as screen:
+        screen.wait(r"^magpie>$", "there is a prompt")
+        screen.keys("regions --wait 60 u", "Tab", "Enter")
+        screen.wait(r"^magpie> regions --wait 60 us-east\nREGION", "the name is completed", AGREE)
 
 
 def wait_colour(screen):
@@ -160,4 +169,4 @@ if __name__ == "__main__":
     program_exists()
     if not needs_tmux():
         tap.done()
-    tap.run((prompt, plain, drawn, demo, killed))
+    tap.run((prompt, tab_completes_a_region, plain, drawn, demo, killed))

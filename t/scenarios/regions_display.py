@@ -14,7 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import tap  # noqa: E402
 from cluster import AGREE, CTL, Cluster, free_ports, poll  # noqa: E402
-from regions import POOLS, Regions  # noqa: E402
+from regions import POOLS, Regions, keys_of, read, write  # noqa: E402
 from server import program_exists  # noqa: E402
 from web import ask  # noqa: E402
 
@@ -77,6 +77,43 @@ def unreachable_region_is_a_finding_and_blocks_no_rollout():
             tap.is_(node.cluster()["ready"], "yes", "the node is ready")
 
 
+def wait_for_a_named_region_succeeds_while_a_third_is_down():
+    with Regions("eu", "us", "ap", nodes=2, delay=0.05) as r:
+        node, keys = r["eu"].node(0), keys_of(b"session:", 200)
+        r["ap"].power_off()
+        tap.ok(poll(lambda: re.search(r"ap +unreachable", node.ctl("regions")[1])), "ap is down")
+        write(r["us"], keys, b"v")
+        code, text = node.ctl("regions", "--wait", str(int(AGREE)), "us")
+        tap.ok(code == 0 and re.search(r"ap +unreachable.*\nus +in sync", text),
+               "the wait for us succeeds, and the table has both", text)
+        tap.is_(read(r["eu"], keys), [b"v"] * len(keys), "the earlier writes of us have arrived")
+        for names, wanted in (["us"], 0), ([], 1), (["ap"], 1), (["us", "ap"], 1):
+            wait = "1" if wanted else str(int(AGREE))
+            code, text = node.ctl("regions", "--json", "--wait", wait, *names)
+            tap.is_((code, json.loads(text)["in_sync"]), (wanted, wanted == 0), f"with {names}")
+        code, text = node.ctl("regions", "--wait", "86400", "asia")
+        tap.ok(code == 2 and "they are: ap, us" in text, "an unknown name ends the wait", text)
+        r.cut("eu", "us")
+        write(r["us"], keys, None)
+        tap.is_(node.ctl("regions", "--wait", "1", "us")[0], 1, "the wait fails during a cut")
+        r.heal()
+        tap.is_(node.ctl("regions", "--wait", str(int(AGREE)), "us")[0], 0, "and succeeds after it")
+        tap.is_(read(r["eu"], keys), [None] * len(keys), "the deletes have arrived")
+
+
+def gateway_for_regions_is_healthy_only_with_nodes():
+    """The chart's readiness probe asks this route."""
+    with Regions("eu", "us") as r, r["eu"].gateway("--tenant=region", "--http=" + HTTP) as gateway:
+        def answers(code):
+            return poll(lambda: ask(gateway, "GET", "/health")[0] == code, AGREE)
+
+        tap.ok(answers(200), "it reaches its node")
+        r["eu"].kill(0)
+        tap.ok(answers(503), "it has lost the node")
+        r["eu"].start(0)
+        tap.ok(answers(200), "the node is back")
+
+
 def config_check_misses_the_login():
     with tempfile.TemporaryDirectory() as folder:
         conf, pools, users = (pathlib.Path(folder, name) for name in ("conf", "pools", "users"))
@@ -91,4 +128,6 @@ def config_check_misses_the_login():
 
 program_exists()
 tap.run([wait_through_a_gateway_covers_earlier_writes,
+         wait_for_a_named_region_succeeds_while_a_third_is_down,
+         gateway_for_regions_is_healthy_only_with_nodes,
          unreachable_region_is_a_finding_and_blocks_no_rollout, config_check_misses_the_login])

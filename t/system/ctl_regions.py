@@ -100,5 +100,29 @@ def wait_compares_with_the_first_clock_of_each_member():
         tap.is_(ctl(members, "--wait", "1" if code else "60")[0], code, reason)
 
 
-tap.run([worst_member_decides, no_regions_is_no_success,
+def only_named_regions_decide():
+    def with_ap(rows):
+        return {**rows, "regions": 2, "ap:state": "unreachable", "ap:reason": "no route"}
+
+    still, passes = [with_ap(says())], [with_ap(says()), with_ap(says(synced_until=1001))]
+    for reason, answers, words, code in (
+        ("no name", still, "", 1), ("the healthy one", still, "us", 0),
+        ("the other", still, "ap", 1), ("both", still, "us ap", 1),
+        ("one twice", still, "us us", 0),
+        ("earlier changes have arrived", passes, "--wait 60 us", 0),
+    ):
+        tap.is_(ctl([answers], *words.split())[0], code, reason)
+    tap.is_(ctl([still], "--wait", "1", "us"),
+            (1, "the changes from before the call are not confirmed yet"), "they have not")
+    for answers, words, wanted in (
+        (still, "--wait 600 us u", "u is not one of the other regions; they are: us, ap"),
+        (still, "eu", "eu is not one of the other regions"),
+        ([NONE], "us", "there are none"),
+        (still, "--wait us", 'write "regions --wait 600 us"'),
+    ):
+        code, text = ctl([answers], *words.split())
+        tap.ok(code == 2 and wanted in text, words + " is an error", text)
+
+
+tap.run([worst_member_decides, no_regions_is_no_success, only_named_regions_decide,
          wait_compares_with_the_first_clock_of_each_member])

@@ -118,6 +118,7 @@ struct subcommand_call {
 enum subcommand_words {
     WORDS_ANY,
     WORDS_NODE,
+    WORDS_REGION,
     WORDS_FILE,
     WORDS_STATS,
     WORDS_LOGS,

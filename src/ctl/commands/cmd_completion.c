@@ -23,6 +23,7 @@ cmd_completion_words(enum subcommand_words kind)
         return "list new tenant install use remove rotate";
     case WORDS_ANY:
     case WORDS_NODE:
+    case WORDS_REGION:
     case WORDS_FILE:
         break;
     }

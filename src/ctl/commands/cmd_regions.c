@@ -2,7 +2,8 @@
  * cmd_regions.c - shows how the cluster stands with each other region: `magpiectl regions`.
  *
  * Each node knows only its own part, so this file asks all that hold keys, and shows the worst.
- * A node without an answer makes the state unknown.
+ * A node without an answer makes the state unknown. The table has all regions, even if the command
+ * names some; only the named ones decide the verdict.
  *
  * Tested in t/scenarios/regions_display.py and t/system/ctl_regions.py.
  */
@@ -16,8 +17,10 @@
 #include "ctl/commands/commands.h"
 #include "encoding/duration.h"
 #include "findings/finding_list.h"
+#include "settings/region_list.h"
 #include "types/region.h"
 
+#include <ctype.h>
 #include <math.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -45,6 +48,8 @@ struct survey {
     double last_clock; /* the highest of those */
     struct sum sum[SUMS_MAX];
     unsigned count;
+    char **names;   /* of the regions that decide the verdict */
+    int name_count; /* 0: all decide */
 };
 
 /* -- asking ------------------------------------------------------------------------------------ */
@@ -234,12 +239,55 @@ survey_run(struct survey *s, struct err_detail *d)
 }
 
 static bool
+survey_lists(const struct survey *s, const char *name)
+{
+    for (unsigned i = 0; i < s->count; i++) {
+        if (slice_is(s->sum[i].name, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Fails if the command names a region that no node lists. */
+static err_t
+survey_check_names(const struct survey *s, struct err_detail *d)
+{
+    char known[TEXT_MAX] = "";
+
+    for (unsigned i = 0; i < s->count; i++) {
+        finding_list_append(known, sizeof known, i > 0 ? SLICE(", ") : SLICE(""));
+        finding_list_append(known, sizeof known, s->sum[i].name);
+    }
+    for (int i = 0; i < s->name_count; i++) {
+        if (!survey_lists(s, s->names[i])) {
+            return err_set(d, ERR_INVALID, "%.40s is not one of the other regions; %s%s",
+                           s->names[i], s->count > 0 ? "they are: " : "there are none", known);
+        }
+    }
+    return ERR_OK;
+}
+
+static bool
+sum_decides(const struct sum *sum, const struct survey *s)
+{
+    for (int i = 0; i < s->name_count; i++) {
+        if (slice_is(sum->name, s->names[i])) {
+            return true;
+        }
+    }
+    return s->name_count == 0;
+}
+
+static bool
 survey_is_in_sync(const struct survey *s, bool needs_all)
 {
     bool is_in_sync = s->count > 0;
 
     for (const struct sum *sum = s->sum; sum < s->sum + s->count; sum++) {
-        is_in_sync &= sum->state == REGION_IN_SYNC && (sum->has_all || !needs_all);
+        if (sum_decides(sum, s)) {
+            is_in_sync &= sum->state == REGION_IN_SYNC && (sum->has_all || !needs_all);
+        }
     }
     return is_in_sync;
 }
@@ -325,20 +373,37 @@ survey_print_json(const struct survey *s, bool is_in_sync, struct err_detail *d)
     return output_end(&o, d);
 }
 
+/* Reads --wait, in seconds. */
+static err_t
+wait_parse(const char *text, uint32_t *ret, struct err_detail *d)
+{
+    if (text && isalpha((unsigned char)text[0]) &&
+        region_list_is_name(slice_of(text, strlen(text)))) {
+        return err_set(d, ERR_INVALID,
+                       "--wait %s: expected 0..%d seconds; to wait for a region, write "
+                       "\"regions --wait 600 %s\"",
+                       text, WAIT_MAX, text);
+    }
+    return server_request_number(text, "wait", 0, WAIT_MAX, 0, ret, d);
+}
+
 err_t
 cmd_regions_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     struct survey s = survey_of(c);
     uint32_t wait = 0;
-    err_t e = server_request_number(c->wait, "wait", 0, WAIT_MAX, 0, &wait, d);
+    err_t e = wait_parse(c->wait, &wait, d);
     usec_t until = clock_now() + wait * USEC_PER_SEC;
     bool is_in_sync;
 
     if (e) {
         return e;
     }
+    s.names = c->argv;
+    s.name_count = c->argc;
     for (;;) {
         e = survey_run(&s, d);
+        e = e ? e : survey_check_names(&s, d);
         is_in_sync = !e && survey_is_in_sync(&s, wait > 0);
         bool may_change = e ? e == ERR_IO || e == ERR_TIMEOUT : s.count > 0;
 

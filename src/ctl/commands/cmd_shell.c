@@ -15,7 +15,7 @@
 
 #define HISTORY_LINES 1000
 #define WORDS_MAX     64
-#define NODE_TIMEOUT (500 * USEC_PER_MSEC) /* timeout for completing node names */
+#define NODE_TIMEOUT (500 * USEC_PER_MSEC) /* timeout for completing names */
 
 /* -- lines ------------------------------------------------------------------------------------- */
 
@@ -137,6 +137,24 @@ match_add_nodes(struct match *m, const struct subcommand_session *s)
     buf_free(&rows);
 }
 
+static void
+match_add_regions(struct match *m, const struct subcommand_session *s)
+{
+    struct buf rows = { 0 };
+    struct text_client l = { 0 };
+
+    if (!text_client_open(&l, s->way, s->place, NODE_TIMEOUT, NULL) &&
+        !stat_query_try(&l, "stats regions", &rows, NULL)) {
+        struct slice rest = stat_query_of(&rows);
+
+        for (struct listed_member region; member_list_next(&rest, &region);) {
+            match_add(m, region.id);
+        }
+    }
+    text_client_close(&l);
+    buf_free(&rows);
+}
+
 /* Collects the completions of the line's last word. */
 static void
 match_find(struct match *m, const struct subcommand_session *s, const char *line, size_t len)
@@ -164,6 +182,8 @@ match_find(struct match *m, const struct subcommand_session *s, const char *line
         }
     } else if (v && v->words == WORDS_NODE) {
         match_add_nodes(m, s);
+    } else if (v && v->words == WORDS_REGION) {
+        match_add_regions(m, s);
     } else if (v) {
         match_add_words(m, cmd_completion_words(v->words));
     }

@@ -107,8 +107,10 @@ const struct subcommand command_table_rows[] = {
       "deletions", cmd_watch_run },
     { "sync-status", "Monitor", 0, 0, SUBCOMMAND_WAIT, USE_ANY_NODE, WORDS_ANY, " [--wait S]",
       "check that all replicas are in sync", cmd_sync_status_run },
-    { "regions", "Monitor", 0, 0, SUBCOMMAND_WAIT, USE_ANY_NODE, WORDS_ANY, " [--wait S]",
-      "show how far each other region is behind", cmd_regions_run },
+    { "regions", "Monitor", 0, INT_MAX, SUBCOMMAND_WAIT, USE_ANY_NODE, WORDS_REGION,
+      " [--wait S] [REGION]...",
+      "show how far each other region is behind; with REGION, only these must be in sync",
+      cmd_regions_run },
     { "version", "Monitor", 0, 0, 0, USE_ANY_NODE, WORDS_ANY, "",
       "print the version of memcached that the server reports", cmd_version_run },
 
