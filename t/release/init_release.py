@@ -161,7 +161,20 @@ def region_of_the_release_gets_a_peer():
                             f"beside {version}: a {words[0]} in {here} reaches {there}")
 
 
+def region_of_the_release_keeps_its_flushes():
+    for version, (magpiectl, _) in OLD.items():
+        with Site() as site:
+            line = "N1 --sessions s: --region eu=N1:1"
+            site.magpiectl = magpiectl
+            must(site.init(line))
+            before = files(site.cache)["node/magpie.conf"]
+            site.magpiectl = CTL
+            must(site.init(line + " --sessions t:"))
+            tap.is_(files(site.cache)["node/magpie.conf"], before, f"{version}: the settings stay")
+
+
 if __name__ == "__main__":
     program_exists()
     tap.run([folders_are_installed_extended_and_run, installed_cluster_is_upgraded,
-             profile_keeps_all_its_names, region_of_the_release_gets_a_peer])
+             profile_keeps_all_its_names, region_of_the_release_gets_a_peer,
+             region_of_the_release_keeps_its_flushes])

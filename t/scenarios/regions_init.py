@@ -10,7 +10,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import tap  # noqa: E402
 from cluster import AGREE, poll  # noqa: E402
-from server import Conn, Server, program_exists  # noqa: E402
+from server import DEADLINE, Conn, Server, program_exists  # noqa: E402
 from setups import NET, Site  # noqa: E402
 
 NUMBERS = {"eu": (11, 12, 13), "us": (21, 22, 23), "ap": (31, 32, 33)}  # the first ones run
@@ -135,6 +135,50 @@ def regions_are_added_and_removed():
         session_travels(w, b"s:3", "us", "eu")
 
 
+def start_teams(world):
+    """Starts eu and us with two teams. Returns a connection to each gateway, by region and team."""
+    teams = "--team shop --team default --sessions shop=s: --sessions s: --deletes shop"
+    world.must("eu", f"N11 {teams} --deletes default --region eu=N11:{world.port}")
+    world.must("us", f"N21 {teams} --deletes default --region us=N21:{world.port} --peer eu/peer")
+    world.must("eu", "--peer us/peer")
+    conns = {}
+    for name in "eu", "us":
+        world.deploy(name)
+        for team in "shop", "default":
+            code, said = world.install(world.top / name / f"gateway-{team}", f"{name}-{team}")
+            assert code == 0, said
+            conns[name, team] = world.enter_context(world.start(f"{name}-{team}").conn())
+    for conn in conns.values():
+        assert poll(lambda conn=conn: conn.set(b"ready", b"v") == b"STORED\r\n", AGREE)
+    return conns
+
+
+def flush_in_one_region_ends_no_session_in_another():
+    """Through the gateway of a team with key_prefix, of one without, and at a node."""
+    def sync():
+        for name in "eu", "us":
+            profile = str(w.top / name / "operator/magpiectl.conf")
+            code, said = w.ctl("regions", "--wait", int(DEADLINE), MAGPIECTL_PROFILE=profile)
+            assert code == 0, said
+
+    with World() as w:
+        conns = start_teams(w)
+        for where, team, flusher in (("shop's gateway", "shop", conns["us", "shop"]),
+                                     ("default's gateway", "default", conns["us", "default"]),
+                                     ("a node", "shop", w.login("us", "admin"))):
+            eu, us = conns["eu", team], conns["us", team]
+            session, page = b"s:%d" % len(where), b"page%d" % len(where)
+            sync()
+            for key in session, page:
+                eu.set(key, b"v")
+            sync()
+            tap.is_((us.get(session), flusher.ask(b"flush_all\r\n"), us.get(session)),
+                    (b"v", b"OK\r\n", None), f"{where}: a flush ends the session in us")
+            sync()
+            tap.is_((eu.get(session), eu.get(page)), (b"v", None),
+                    f"{where}: eu keeps the session, and loses the page")
+
+
 if __name__ == "__main__":
     program_exists()
-    tap.run([regions_are_added_and_removed])
+    tap.run([regions_are_added_and_removed, flush_in_one_region_ends_no_session_in_another])

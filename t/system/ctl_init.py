@@ -175,6 +175,24 @@ def region_keeps_its_second_password():
         tap.is_(password.read_text(), "second\n", "init keeps a password that the login has")
 
 
+def only_a_new_region_gets_region_flush():
+    """Each row: the first run, the line that the folder has then, the next run, and the result."""
+    for reason, first, line, second, want in (
+        ("no region", "N1 --sessions s:", "", "", []),
+        ("a cluster becomes a region", "N1 --sessions s:", "", EU, ["no"]),
+        ("the operator has chosen before", "N1 --sessions s:", "region_flush = yes\n", EU, ["yes"]),
+        ("a region without the line, as of 0.5.0", EU, "", EU + " --sessions t:", []),
+        ("a region with an edited line", EU, "region_flush = yes\n", EU, ["yes"]),
+    ):
+        with Site() as site:
+            site.init(first)
+            conf = site.cache / "node/magpie.conf"
+            tap.is_("region_flush = no\n" in conf.read_text(), first == EU, "the first run")
+            conf.write_text(conf.read_text().replace("region_flush = no\n", "") + line)
+            tap.is_((site.init(second)[0], re.findall(r"region_flush = (.*)", conf.read_text())),
+                    (0, want), reason)
+
+
 def peer_that_does_not_fit_is_refused():
     """Each row: how the peer's folder is made, and a part of the error."""
     with Site() as site:
@@ -270,4 +288,5 @@ if __name__ == "__main__":
              damaged_file_is_an_error, second_run_on_a_folder_is_refused,
              json_names_the_written_files, files_with_crlf_and_a_bom_mean_the_same,
              rotated_key_reaches_the_other_folders, regions_exchange_only_their_peer_files,
-             region_keeps_its_second_password, peer_that_does_not_fit_is_refused])
+             region_keeps_its_second_password, peer_that_does_not_fit_is_refused,
+             only_a_new_region_gets_region_flush])

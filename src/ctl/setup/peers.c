@@ -197,6 +197,10 @@ peers_write(struct file_set *s, const struct peers_own *own, const struct subcom
         file_set_assign(s, NODE_CONF, "region", own->name);
         file_set_assign(s, NODE_CONF, "region_password_file", "/etc/magpie/region.password");
         file_set_assign(s, NODE_CONF, "region_ca", "/etc/magpie/region-ca.pem");
+        /* Only here: a folder that is a region already keeps the meaning of its flushes. */
+        if (!file_set_value(s, file_set_get(s, NODE_CONF), "region_flush", '=')) {
+            file_set_assign(s, NODE_CONF, "region_flush", "no");
+        }
     }
     for (unsigned at = 0; (word = subcommand_next_value(c, "peer", &at));) {
         peer_add(s, own->name, word, pools);
