@@ -12,7 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import releases  # noqa: E402
 import tap  # noqa: E402
-from chart import has, render, variables  # noqa: E402
+from chart import REGION, has, pod_of, render, variables  # noqa: E402
 from server import PROGRAM, Server, program_exists  # noqa: E402
 
 # with-zone and wait-for-seeds only run the rest of the command.
@@ -58,6 +58,20 @@ def each_release_starts_with_the_settings_that_it_has():
                         f"{version} starts with auth.enabled={has_logins}", node.stderr())
 
 
+def region_starts_with_a_server_that_lacks_region_flush():
+    pod = pod_of(render(f"{VALUES},{REGION}"))
+    pod["containers"][0]["env"] = [row for row in pod["containers"][0]["env"]
+                                   if row["name"] != "MAGPIE_POOLS_FILE"]
+    for magpied, knows in (releases.magpied(releases.RELEASES["0.5.0"]), False), (PROGRAM, True):
+        with tempfile.TemporaryDirectory(prefix="magpie-t-") as top, \
+                start(pod, magpied, top) as node:
+            said = node.once(LOGIN + b"stats settings all\r\n").decode()
+            tap.is_(("STAT region eu\r" in said, "STAT region_flush no\r" in said,
+                     "ignoring MAGPIE_REGION_FLUSH" in node.stderr()), (True, knows, not knows),
+                    "this build" if knows else "0.5.0", node.stderr())
+
+
 if __name__ == "__main__":
     program_exists()
-    tap.run([each_release_starts_with_the_settings_that_it_has] if has("chart", "helm") else [])
+    tap.run([each_release_starts_with_the_settings_that_it_has,
+             region_starts_with_a_server_that_lacks_region_flush] if has("chart", "helm") else [])

@@ -99,6 +99,33 @@ def regions_get_gateways_with_one_login():
     tap.ok("app: a-magpie-regions" in text.split("kind: NetworkPolicy")[1], "they may join")
 
 
+def gateways_for_regions_are_ready_only_with_nodes():
+    """An application's gateway stays in its Service, and answers with misses."""
+    objects = objects_in(template(**REGION, gateway={"enabled": True})[1])
+    for kind, wanted in (("Deployment", ["/health", "/health/live"]),
+                         ("DaemonSet", ["/health/live", "/health/live"])):
+        container = objects[kind]["spec"]["template"]["spec"]["containers"][0]
+        tap.is_([container[probe]["httpGet"]["path"] for probe in
+                 ("readinessProbe", "livenessProbe")], wanted, kind)
+
+
+def new_region_refuses_the_flushes_of_others():
+    name = "MAGPIE_REGION_FLUSH"
+    for reason, values, wanted in (
+        ("the default", {}, ["no"]), ("asked for", {"regionFlush": False}, ["no"]),
+        ("yes is the server's default", {"regionFlush": True}, []),
+        ("an older image", {"image": {"tag": "0.5.0"}}, []),
+        ("no variable twice", {"extraEnvVars": [{"name": name, "value": "yes"}]}, ["yes"]),
+        ("no region", {"region": "", "regions": {}, "pools": {}}, []),
+    ):
+        env = pod_of(objects_in(template(**{**REGION, **values})[1]))["containers"][0]["env"]
+        tap.is_([row["value"] for row in env if row["name"] == name], wanted, reason)
+    text = helm("template", "a", CHART, "--is-upgrade", "-f", "-", stdin=json.dumps(REGION))[1]
+    tap.ok(name not in variables(pod_of(objects_in(text))), "an upgrade of an unseen release")
+    passes, said = template(**REGION, regionFlush=False, image={"tag": "0.5.0"})
+    tap.ok(not passes and "newer than 0.5.0" in said, "an older image cannot do it", said[:300])
+
+
 def incomplete_or_unsafe_regions_are_refused():
     def pool(**options):
         return {"pools": {**REGION["pools"], "b": {"prefixes": ["b"], **options}}}
@@ -123,5 +150,7 @@ def incomplete_or_unsafe_regions_are_refused():
 if __name__ == "__main__":
     tap.run([server_reads_the_rendered_pools, pools_that_would_stop_a_pod_are_refused,
              tenants_join_the_file_of_users, nodes_and_gateways_name_their_operators,
-             regions_get_gateways_with_one_login, incomplete_or_unsafe_regions_are_refused]
+             regions_get_gateways_with_one_login, incomplete_or_unsafe_regions_are_refused,
+             gateways_for_regions_are_ready_only_with_nodes,
+             new_region_refuses_the_flushes_of_others]
             if has("chart", "helm") else [])

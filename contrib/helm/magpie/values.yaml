@@ -119,8 +119,12 @@ regions: {}
 # A Secret with these keys.  password: of the login "region", equal in all regions.  ca.crt: the CAs
 # of the other regions.  tls.crt and tls.key: for the host by which they reach this region.
 regionSecret: ""
+# Whether a flush_all in another region empties the pools with "regions: writes" here.  null: false
+# for a new region; an existing one keeps its setting, which is true if it began with 0.5.0.
+# "helm template" and Argo CD take each region for new.
+regionFlush: null
 # The gateways for the other regions, behind the Service NAME-regions.  They require TLS, have only
-# the login "region", and reach only the pools that travel.
+# the login "region", and reach only the pools that travel.  They are ready while they reach nodes.
 regionGateway:
   replicaCount: 2
   # Merged into {requests: {cpu: 50m}, limits: {memory: 256Mi}}.

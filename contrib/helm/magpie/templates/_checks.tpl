@@ -78,6 +78,8 @@
 {{- fail "regions needs region, the name of this cluster" }}
 {{- else if toString .Values.image.tag | regexMatch "^v?0\\.[1-4]\\.0" }}
 {{- fail "region needs an image that is newer than 0.4.0" }}
+{{- else if and (eq (toString .Values.regionFlush) "false") (include "magpie.isBefore060" .) }}
+{{- fail "regionFlush=false needs an image that is newer than 0.5.0" }}
 {{- else if get (.Values.regions | default dict) .Values.region }}
 {{- fail (printf "regions has this cluster's own name %s: list only the other regions" .Values.region) }}
 {{- else if or (gt (splitList "," $others | len) 7) (gt (len $others) 1023) }}

@@ -10,6 +10,11 @@
 {{- if toString .Values.image.tag | regexMatch "^v?0\\.[123]\\.0" }}yes{{ end }}
 {{- end }}
 
+{{/* Not empty for images that lack region_flush. */}}
+{{- define "magpie.isBefore060" -}}
+{{- if toString .Values.image.tag | regexMatch "^v?0\\.[1-5]\\.0" }}yes{{ end }}
+{{- end }}
+
 {{/* A volume with the files for ask-kubernetes.  Takes the seconds for which the token is valid. */}}
 {{- define "magpie.token" -}}
 projected:
@@ -90,6 +95,9 @@ command:
     case $version in "magpied 0."[12].*) ignore MAGPIE_INSTALLATION "$MAGPIE_INSTALLATION" ;; esac
     {{- end }}
     case $version in "magpied 0."[1-4].*) ignore MAGPIE_OPERATORS "$MAGPIE_OPERATORS" ;; esac
+    {{- if and $top.Values.region (not (kindIs "bool" $top.Values.regionFlush)) }}
+    case $version in "magpied 0."[1-5].*) ignore MAGPIE_REGION_FLUSH "$MAGPIE_REGION_FLUSH" ;; esac
+    {{- end }}
     exec magpied "$@"
   - magpied
 {{- end }}
@@ -153,7 +161,10 @@ envFrom:
 {{- if .app }}
 {{- /* A gateway must reach the cluster once.  Later it stays in its Service, and answers with misses. */}}
 {{- $_ := merge (dict "periodSeconds" 2 "failureThreshold" 300) (pick $ready "httpGet") | set $probes "startupProbe" }}
+{{- /* One for the other regions leaves its Service without nodes, so that they connect to another. */}}
+{{- if not .isForRegions }}
 {{- $_ := merge (dict "periodSeconds" 2) (pick $live "httpGet") | set $probes "readinessProbe" }}
+{{- end }}
 {{- else if include "magpie.isDeployment" . }}
 {{- /* A container that hangs gets no successor, so it must not wait for one. */}}
 {{- $_ := set $probes.livenessProbe "terminationGracePeriodSeconds" 30 }}

@@ -3,6 +3,28 @@
 {{- if ne (.Values.replicas | default 2 | int) 2 }}{{ int .Values.replicas }}{{ end }}
 {{- end }}
 
+{{/*
+The setting "region_flush": yes or no.  Without the value regionFlush, a new region gets no, and an
+existing one keeps what the Service NAME-regions records; the chart of 0.5.0 recorded nothing, and
+meant yes.  The workload cannot tell, because some upgrades replace it.
+*/}}
+{{- define "magpie.regionFlush" -}}
+{{- $name := include "magpie.name" . }}
+{{- if kindIs "bool" .Values.regionFlush }}
+{{- ternary "yes" "no" .Values.regionFlush }}
+{{- else }}
+{{- $old := lookup "v1" "Service" .Release.Namespace (print $name "-regions") }}
+{{- if $old }}
+{{- dig "annotations" "magpie/region-flush" "yes" $old.metadata }}
+{{- else if and .Release.IsUpgrade (not (lookup "v1" "Service" .Release.Namespace (print $name "-nodes"))) }}
+{{- /* Helm does not see the release, which may be a region already. */ -}}
+yes
+{{- else -}}
+no
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{/* The setting "regions".  A member that is null has been removed. */}}
 {{- define "magpie.regions" -}}
 {{- $all := list }}
@@ -95,6 +117,10 @@ spec:
         {{- end }}
         {{- if .Values.region }}
         - {name: MAGPIE_REGION, value: {{ quote .Values.region }}}
+        {{- $isGiven := list .Values.extraArgs .Values.extraEnvVars "region_flush" | include "magpie.setting" }}
+        {{- if and (eq (include "magpie.regionFlush" .) "no") (not $isGiven) (not (include "magpie.isBefore060" .)) }}
+        - {name: MAGPIE_REGION_FLUSH, value: "no"}
+        {{- end }}
         {{- end }}
         {{- with include "magpie.regions" . }}
         - {name: MAGPIE_REGIONS, value: {{ quote . }}}

@@ -10,12 +10,14 @@
 {{- $_ := dict "enabled" true "existingSecret" ($given.tlsSecret | default .Values.regionSecret) | set $values "tls" }}
 {{- $_ := dict "enabled" false | set $values "redis" }}
 {{- $_ := dict "source" "none" | set $values "zones" }}
+{{- /* The next upgrade reads this annotation. */}}
+{{- $annotations := merge (dict "magpie/region-flush" (include "magpie.regionFlush" .)) ($service.annotations | default dict) }}
 {{- $own := dict "Values" $values "Release" .Release "app" $name "isForRegions" true -}}
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
-  {{- include "magpie.metadata" (list $own dict $service.annotations) | nindent 2 }}
+  {{- include "magpie.metadata" (list $own dict $annotations) | nindent 2 }}
 spec:
   type: {{ $type }}
   {{- if ne $type "ClusterIP" }}
