@@ -113,7 +113,7 @@ def new_region_refuses_the_flushes_of_others():
     name = "MAGPIE_REGION_FLUSH"
     for reason, values, wanted in (
         ("the default", {}, ["no"]), ("asked for", {"regionFlush": False}, ["no"]),
-        ("yes is the server's default", {"regionFlush": True}, []),
+        ("yes, asked for", {"regionFlush": True}, ["yes"]),
         ("an older image", {"image": {"tag": "0.5.0"}}, []),
         ("no variable twice", {"extraEnvVars": [{"name": name, "value": "yes"}]}, ["yes"]),
         ("no region", {"region": "", "regions": {}, "pools": {}}, []),

@@ -95,7 +95,7 @@ command:
     case $version in "magpied 0."[12].*) ignore MAGPIE_INSTALLATION "$MAGPIE_INSTALLATION" ;; esac
     {{- end }}
     case $version in "magpied 0."[1-4].*) ignore MAGPIE_OPERATORS "$MAGPIE_OPERATORS" ;; esac
-    {{- if and $top.Values.region (not (kindIs "bool" $top.Values.regionFlush)) }}
+    {{- if and $top.Values.region (ne (toString $top.Values.regionFlush) "false") }}
     case $version in "magpied 0."[1-5].*) ignore MAGPIE_REGION_FLUSH "$MAGPIE_REGION_FLUSH" ;; esac
     {{- end }}
     exec magpied "$@"

@@ -118,8 +118,10 @@ spec:
         {{- if .Values.region }}
         - {name: MAGPIE_REGION, value: {{ quote .Values.region }}}
         {{- $isGiven := list .Values.extraArgs .Values.extraEnvVars "region_flush" | include "magpie.setting" }}
-        {{- if and (eq (include "magpie.regionFlush" .) "no") (not $isGiven) (not (include "magpie.isBefore060" .)) }}
-        - {name: MAGPIE_REGION_FLUSH, value: "no"}
+        {{- $flush := include "magpie.regionFlush" . }}
+        {{- /* A yes that is only inherited stays unset, so that "magpiectl status" advises on it. */}}
+        {{- if and (or (eq $flush "no") .Values.regionFlush) (not $isGiven) (not (include "magpie.isBefore060" .)) }}
+        - {name: MAGPIE_REGION_FLUSH, value: {{ quote $flush }}}
         {{- end }}
         {{- end }}
         {{- with include "magpie.regions" . }}
