@@ -10,7 +10,9 @@
 #define MEMORY_SHARE 128u /* of the memory limit, between those */
 #define WAYS 4u
 #define RECENT_MS  3600000u /* exceeds the age of any retry */
-#define MISS_SLOTS 4096u
+/* A Bloom filter of times. A false match fails a retry, and a resync notes all its keys. */
+#define MISS_SLOTS  32768u
+#define MISS_PROBES 3u
 #define MISS_SLACK (250 * USEC_PER_MSEC) /* for the time that a retry is in transit */
 
 /* Read without a lock: the writer stores id last, and the reader checks it twice. */
@@ -139,10 +141,18 @@ request_dedup_may_forget(const struct request_dedup *r, uint64_t id, usec_t trie
     return atomic_load_explicit(&s->next, memory_order_relaxed) > WAYS;
 }
 
+static size_t
+miss_slot(uint64_t hash, unsigned probe)
+{
+    return (size_t)(hash >> 16 * probe) % MISS_SLOTS;
+}
+
 void
 request_dedup_miss(struct request_dedup *r, uint64_t hash, usec_t now)
 {
-    atomic_store_explicit(&r->missed_at[hash % MISS_SLOTS], now, memory_order_release);
+    for (unsigned i = 0; i < MISS_PROBES; i++) {
+        atomic_store_explicit(&r->missed_at[miss_slot(hash, i)], now, memory_order_release);
+    }
 }
 
 void
@@ -154,8 +164,12 @@ request_dedup_miss_all(struct request_dedup *r, usec_t now)
 bool
 request_dedup_may_miss(const struct request_dedup *r, uint64_t hash, usec_t tried_at)
 {
-    usec_t one = atomic_load_explicit(&r->missed_at[hash % MISS_SLOTS], memory_order_acquire);
-    usec_t all = atomic_load_explicit(&r->all_missed_at, memory_order_acquire);
+    usec_t since = tried_at - MISS_SLACK;
+    bool matches = true;
 
-    return (one > all ? one : all) > tried_at - MISS_SLACK;
+    for (unsigned i = 0; matches && i < MISS_PROBES; i++) {
+        matches =
+            atomic_load_explicit(&r->missed_at[miss_slot(hash, i)], memory_order_acquire) > since;
+    }
+    return matches || atomic_load_explicit(&r->all_missed_at, memory_order_acquire) > since;
 }

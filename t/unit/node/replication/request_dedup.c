@@ -1,4 +1,5 @@
 #include "node/replication/request_dedup.h"
+#include "base/hash.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 
@@ -159,4 +160,25 @@ Test(request_dedup, large_node_keeps_more)
         lost += !knows(request_dedup_id(1, i, 0));
     }
     cr_expect(lt(uint, lost, 600u), "%u of 300000 are lost", lost);
+}
+
+/* A move of keys that began after a failover made one retry in fifteen fail. */
+Test(request_dedup, resync_of_other_keys_leaves_a_retry_certain)
+{
+    const usec_t now = 100 * USEC_PER_SEC;
+    struct request_dedup *ids = request_dedup_new(0);
+    unsigned found = 0;
+    unsigned uncertain = 0;
+
+    for (uint64_t key = 0; key < 1000; key++) {
+        request_dedup_miss(ids, hash_bytes(&key, sizeof key), now);
+    }
+    for (uint64_t key = 0; key < 11000; key++) {
+        bool may_miss = request_dedup_may_miss(ids, hash_bytes(&key, sizeof key), now);
+
+        *(key < 1000 ? &found : &uncertain) += may_miss;
+    }
+    cr_expect(eq(uint, found, 1000));
+    cr_expect(lt(uint, uncertain, 20));
+    free(ids);
 }
