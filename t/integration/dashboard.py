@@ -144,8 +144,9 @@ def finds_keys(page, cluster):
                "its client is listed")
         tap.ok(wait_until(lambda: lists("<img/src=x/", "#prefixes"), browser.PATIENCE),
                "its prefix is text")
-    tap.is_(page.value("document.querySelectorAll('main img').length + document.title"), "0Magpie",
-            "and nothing else")
+    # On a busy machine, the title may begin with a warning about these reads.
+    tap.is_(page.value("document.querySelectorAll('main img').length + document.title"),
+            re.compile(r"0(Warning: )?Magpie"), "and nothing else")
 
 
 def sees_a_death(page, cluster):

@@ -76,7 +76,9 @@ def rotation_keeps_the_tenant_of_a_replaced_file():
         for name in "whole", "bank":
             deliver("shop", name)
         assert c.node(0).ctl("keys", "rotate")[0] == DONE and stores(whole)
-        tap.is_(sealed.keys_in(path("whole")), sealed.keys_in(derive("shop")),
+        wanted = sealed.keys_in(derive("shop"))
+        wait_until(lambda: sealed.keys_in(path("whole")) == wanted)  # it drops the old key last
+        tap.is_(sealed.keys_in(path("whole")), wanted,
                 "a gateway with the cluster's key saves the tenant's")
         tap.ok(sealed.keys_in(path("bank")) == before and bank.logs("for another tenant"),
                "that of another tenant leaves the file alone")
