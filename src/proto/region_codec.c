@@ -11,11 +11,14 @@
 
 #define LINE_BYTES     1024u
 #define STATUS_NUMBERS 10u
+#define STATUS_TAIL    4u /* numbers since release 0.6.0 */
 #define RECORD_NUMBERS 7u
 #define REPORT_NUMBERS (REGION_CODEC_REPORT - 2) /* bytes; the flags and `unsent` follow */
 
 _Static_assert(offsetof(struct region_report, is_quiet) == REPORT_NUMBERS,
                "a report begins with its numbers, which travel as they are in memory");
+_Static_assert(offsetof(struct region_report_tail, waiting) + 2 == REGION_CODEC_TAIL,
+               "so does its tail");
 
 static char *
 flag_emit(char *p, char letter, uint64_t value)
@@ -75,7 +78,7 @@ region_codec_write_command(struct buf *out, enum region_verb verb, const struct 
                       marks_of(r->stale, r->win_sent, r->key_binary));
         p = emit_slice(EMIT(p, "\r\n"), r->value);
     } else {
-        p = EMIT(p, " M");
+        p = EMIT(flag_emit(p, 'F', r->client_flags), " M");
         *p++ = (char)verb;
         p = verb == REGION_VERB_PREFIX && r->key.len == KEY_MAX ? EMIT(p, " I") : p;
     }
@@ -110,23 +113,25 @@ region_codec_emit_record(char *out, const struct reply *r)
 bool
 region_codec_write_status(struct buf *out, const struct region_status *s)
 {
-    const uint64_t number[STATUS_NUMBERS] = { s->clock,      s->names,       s->pools, s->gap,
-                                              s->lost_until, s->mark,        s->hold,  s->sent,
-                                              s->checked,    s->knows_sender };
+    const uint64_t number[STATUS_NUMBERS + STATUS_TAIL] = {
+        s->clock, s->names,   s->pools,        s->gap,  s->lost_until, s->mark,    s->hold,
+        s->sent,  s->checked, s->knows_sender, s->wall, s->dropped,    s->cluster, s->is_rival
+    };
+    unsigned count = STATUS_NUMBERS + (s->wall != 0 ? STATUS_TAIL : 0);
     bool ok = buf_printf(out, "RG %s", s->name[0] != '\0' ? s->name : "-");
 
-    for (unsigned i = 0; ok && i < STATUS_NUMBERS; i++) {
+    for (unsigned i = 0; ok && i < count; i++) {
         ok = buf_printf(out, " %" PRIu64, number[i]);
     }
     return ok && buf_add(out, "\r\n", 2);
 }
 
-/* Ignores further words, which a later release may add. */
+/* Leaves further words, which a later release may add. */
 static bool
-numbers_read(struct slice words, uint64_t *ret, unsigned count)
+numbers_read(struct slice *words, uint64_t *ret, unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {
-        if (!num_token_u64(token_next(&words), &ret[i])) {
+        if (!num_token_u64(token_next(words), &ret[i])) {
             return false;
         }
     }
@@ -138,7 +143,7 @@ record_read(struct slice words, struct record *ret)
 {
     uint64_t n[RECORD_NUMBERS];
 
-    if (!numbers_read(words, n, RECORD_NUMBERS) || n[0] > VALUE_MAX || n[1] == 0 ||
+    if (!numbers_read(&words, n, RECORD_NUMBERS) || n[0] > VALUE_MAX || n[1] == 0 ||
         n[1] >= RECORD_VERSION_MAX || n[2] > UINT16_MAX || n[3] > UINT32_MAX ||
         n[4] > RECORD_EXPIRES_MAX) {
         return REGION_REPLY_MALFORMED;
@@ -159,11 +164,17 @@ static enum region_reply_kind
 status_read(struct slice words, struct region_status *ret)
 {
     struct slice name = token_next(&words);
-    uint64_t n[STATUS_NUMBERS];
+    uint64_t n[STATUS_NUMBERS], tail[STATUS_TAIL];
 
     if (name.len > REGION_NAME_MAX || !uri_is_word(name) ||
-        !numbers_read(words, n, STATUS_NUMBERS) ||
+        !numbers_read(&words, n, STATUS_NUMBERS) ||
         (n[0] | n[3] | n[4] | n[5] | n[6] | n[7] | n[8]) > RECORD_VERSION_MAX) {
+        return REGION_REPLY_MALFORMED;
+    }
+    if (!numbers_read(&words, tail, STATUS_TAIL)) {
+        memset(tail, 0, sizeof tail);
+    }
+    if ((tail[0] | tail[1]) > RECORD_VERSION_MAX || tail[2] > UINT32_MAX) {
         return REGION_REPLY_MALFORMED;
     }
     *ret = (struct region_status){ .clock = n[0],
@@ -175,7 +186,11 @@ status_read(struct slice words, struct region_status *ret)
                                    .hold = n[6],
                                    .sent = n[7],
                                    .checked = n[8],
-                                   .knows_sender = n[9] != 0 };
+                                   .knows_sender = n[9] != 0,
+                                   .wall = tail[0],
+                                   .dropped = tail[1],
+                                   .cluster = (uint32_t)tail[2],
+                                   .is_rival = tail[3] != 0 };
     memcpy(ret->name, name.ptr, slice_is(name, "-") ? 0 : name.len);
     return REGION_REPLY_STATUS;
 }
@@ -216,6 +231,12 @@ region_codec_write_report(const struct region_report *r, char out[REGION_CODEC_R
     out[REPORT_NUMBERS + 1] = (char)r->unsent;
 }
 
+void
+region_codec_write_tail(const struct region_report_tail *t, char out[REGION_CODEC_TAIL])
+{
+    memcpy(out, t, REGION_CODEC_TAIL);
+}
+
 bool
 region_codec_read_report(struct slice in, struct region_report *ret)
 {
@@ -226,5 +247,15 @@ region_codec_read_report(struct slice in, struct region_report *ret)
     ret->is_quiet = (in.ptr[REPORT_NUMBERS] & 1) != 0;
     ret->is_closed = (in.ptr[REPORT_NUMBERS] & 2) != 0;
     ret->unsent = (uint8_t)in.ptr[REPORT_NUMBERS + 1];
-    return (ret->gap | ret->lost_until | ret->mark | ret->since | ret->met) <= RECORD_VERSION_MAX;
+    ret->tail = (struct region_report_tail){ 0 };
+    if (in.len >= REGION_CODEC_REPORT + REGION_CODEC_TAIL) {
+        memcpy(&ret->tail, in.ptr + REGION_CODEC_REPORT, REGION_CODEC_TAIL);
+    }
+    uint64_t versions = ret->gap | ret->lost_until | ret->mark | ret->since | ret->met |
+                        ret->tail.deleted_until | ret->tail.born;
+
+    for (unsigned i = 0; i < REGIONS_MAX; i++) {
+        versions |= ret->tail.dropped[i];
+    }
+    return versions <= RECORD_VERSION_MAX;
 }

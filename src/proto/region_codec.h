@@ -4,13 +4,15 @@
  * Two meta commands carry it all, so any node or gateway forwards them to the key's primary:
  *
  *     mw KEY BYTES Eversion Ntouches Fflags Dexpiry Ccas Rmarks Jas_of    merges a record
- *     mr KEY Mverb Eversion Ntouches Jas_of                               see enum region_verb
+ *     mr KEY Mverb Eversion Ntouches Foptions Jas_of                      see enum region_verb
  *
- * Flags that are 0 are left out, and an expiry is a Unix time. as_of is the sender's mark. Replies
- * are HD, NF, EX, an error, or:
+ * Flags that are 0 are left out, and an expiry is a Unix time. as_of is the sender's mark. The
+ * options are enum region_option. For DELETE and PREFIX, N has the tag of the deleting region, or
+ * is left out if the receiver is not to pass the delete on. Replies are HD, NF, EX, an error, or:
  *
  *     VA BYTES VERSION TOUCHES FLAGS EXPIRY CAS MARKS, and the value
  *     RG NAME CLOCK NAMES POOLS GAP LOST_UNTIL MARK HOLD SENT CHECKED KNOWS_SENDER
+ *        [WALL DROPPED CLUSTER IS_RIVAL]
  *
  * Any thread. Tested in t/unit/proto/region_codec.c and t/fuzz/regions.c.
  */
@@ -37,8 +39,8 @@ enum region_verb {
 
 enum { REGION_MARK_STALE = 1, REGION_MARK_WIN_SENT = 2, REGION_MARK_KEY_BINARY = 4 };
 
-/* Appends a command. Only STORE uses more of the record than key, version and touches. Returns
- * false if out of memory. */
+/* Appends a command. Only STORE uses more of the record than key, version, touches and
+ * client_flags, which are the options. Returns false if out of memory. */
 MUST_CHECK bool region_codec_write_command(struct buf *out, enum region_verb verb,
                                            const struct record *r, uint64_t as_of);
 /* Appends the delete_prefix that carries a PREFIX out; only a trusted connection may send it. */
@@ -72,6 +74,8 @@ struct region_reply {
 enum region_reply_kind region_codec_read_reply(struct slice *in, struct region_reply *ret);
 
 #define REGION_CODEC_REPORT (8u * (8 + 2 * REGIONS_MAX) + 2) /* bytes in a pong */
+#define REGION_CODEC_TAIL   (16u + 14 * REGIONS_MAX + 2)     /* bytes that may follow those */
 void region_codec_write_report(const struct region_report *r, char out[REGION_CODEC_REPORT]);
-/* Ignores further bytes. Returns false if there are too few. */
+void region_codec_write_tail(const struct region_report_tail *t, char out[REGION_CODEC_TAIL]);
+/* Returns false if there are too few bytes. A missing tail is zeroed. Ignores further bytes. */
 bool region_codec_read_report(struct slice in, struct region_report *ret);

@@ -71,9 +71,10 @@ walk_codec_read_step(struct slice in, struct walk_step *ret)
     ret->has_scope = (uint8_t)in.ptr[0] >= HAS_SCOPE;
     ret->is_dry_run = in.ptr[1] != 0;
     memcpy(&ret->wanted, in.ptr + 2, 4);
-    uint32_t flags = ret->action == WALK_APPLY && ret->wanted < 2 * OF_REGION ? ret->wanted : 0;
+    bool has_flags = ret->action >= WALK_STAMP && ret->action <= WALK_SWEEP;
+    uint32_t flags = has_flags && ret->wanted < 2 * OF_REGION ? ret->wanted : 0;
 
-    ret->may_raise = (flags & MAY_RAISE) != 0;
+    ret->may_raise = ret->action == WALK_APPLY && (flags & MAY_RAISE) != 0;
     ret->is_of_region = (flags & OF_REGION) != 0;
     ret->wanted -= flags & (MAY_RAISE | OF_REGION);
     memcpy(&ret->ring, in.ptr + 6, 8);

@@ -11,7 +11,7 @@
  *     fate:    kind u8 . flags u8 . age u32 . reach u32 . value bytes u32 . ttl u32 . version u64
  *
  * A WALK_APPLY with `may_raise` has 1 in the upper half of `wanted`. Releases up to 0.4.0 take it
- * for a plain one. `is_of_region` adds 2 there.
+ * for a plain one. `is_of_region` adds 2 there, also in WALK_STAMP and WALK_SWEEP.
  *
  * A step for a scope (types/key_scope.h) has 128 added to its action, so older releases refuse it.
  * Its cursor counts the entries of earlier steps, and its text is:
@@ -74,7 +74,7 @@ struct walk_step {
     bool has_scope;    /* then text has entries of that */
     struct walk_scope scope;
     bool may_raise;    /* APPLY: the node deletes up to its own version, and returns that */
-    bool is_of_region; /* APPLY: the deletion does not travel to other regions */
+    bool is_of_region; /* the deletion does not travel on, and ignores flush_enabled */
 };
 
 /* Likewise. */

@@ -19,11 +19,24 @@
 #define RULES_MAX  (SETTINGS_TEXT_MAX / 5) /* of write_levels; the shortest is "a=all" */
 #define SHOWN_MAX  48U                     /* bytes of a word in a message, with its NUL */
 
-enum option { PREFIX, USERS, READERS, LEVEL, RESERVE, MAX, NEAR, REFILL, REGIONS, LAG, OPTIONS };
+enum option {
+    PREFIX,
+    USERS,
+    READERS,
+    LEVEL,
+    RESERVE,
+    MAX,
+    NEAR,
+    REFILL,
+    REGIONS,
+    LAG,
+    REPEAT,
+    OPTIONS
+};
 
 static const char *const option_names[OPTIONS] = { "prefix",  "users", "readers", "level",
                                                    "reserve", "max",   "near",    "refill",
-                                                   "regions", "lag" };
+                                                   "regions", "lag",   "repeat" };
 
 struct parser {
     struct pools_file *file;
@@ -265,6 +278,11 @@ option_set(struct parser *p, unsigned id, enum option option, struct slice value
         }
     } else if (option == LAG && !time_parse(value, POOLS_LAG_MAX, &pool->lag)) {
         error_add(p, "lag: expected a time from 1ms to 5m, such as 10s");
+    } else if (option == REPEAT) {
+        pool->repeats_at_home = slice_is(value, "everywhere");
+        if (!pool->repeats_at_home && !slice_is(value, "elsewhere")) {
+            error_add(p, "repeat: expected elsewhere or everywhere");
+        }
     }
 }
 
@@ -285,8 +303,9 @@ option_parse(struct parser *p, unsigned id, struct slice word, unsigned *given)
     } else if (option == OPTIONS && hint.name != NULL) {
         error_add(p, "unknown option \"%s\"; did you mean %s?", shown, hint.name);
     } else if (option == OPTIONS) {
-        error_add(p, "unknown option \"%s\"; expected %s", shown,
-                  "prefix, level, reserve, max, users, readers, near, refill, regions or lag");
+        error_add(
+            p, "unknown option \"%s\"; expected %s", shown,
+            "prefix, level, reserve, max, users, readers, near, refill, regions, lag or repeat");
     } else if (option >= LEVEL && (*given >> option & 1)) {
         error_add(p, "%s is given twice", shown);
     } else {
@@ -388,6 +407,8 @@ pool_end(struct parser *p, struct pool *pool)
         error_add(p, "regions= " REGION_LIST_NEEDS_CLUSTER);
     } else if (pool->lag > 0 && pool->regions != POOL_REGIONS_DELETES) {
         error_add(p, "lag goes with regions=deletes");
+    } else if (pool->repeats_at_home && pool->regions != POOL_REGIONS_DELETES) {
+        error_add(p, "repeat goes with regions=deletes");
     }
     pool->names_lag = pool->lag > 0;
     pool->lag = pool->regions != POOL_REGIONS_DELETES ? 0 : pool->lag > 0 ? pool->lag : POOLS_LAG;

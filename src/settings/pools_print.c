@@ -76,6 +76,7 @@ pools_print_options(const struct pools *p, unsigned id, struct buf *out)
            time_print("near", pool->near, out) && time_print("refill", pool->refill, out) &&
            (!pool->names_regions || buf_printf(out, " regions=%s", regions[pool->regions])) &&
            (!pool->names_lag || time_print("lag", pool->lag, out)) &&
+           (!pool->repeats_at_home || buf_printf(out, " repeat=everywhere")) &&
            tenants_print(p, id, POOL_RIGHT_WRITE, out) &&
            tenants_print(p, id, POOL_RIGHT_READ, out);
 }

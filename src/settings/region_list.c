@@ -103,3 +103,9 @@ region_list_check(const struct settings *s, struct err_detail *d)
                ? e
                : err_set(d, ERR_INVALID, "regions " REGION_LIST_NEEDS_CLUSTER);
 }
+
+uint16_t
+region_list_tag(const char *name)
+{
+    return (uint16_t)(hash_bytes(name, strlen(name)) % UINT16_MAX + 1);
+}

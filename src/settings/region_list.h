@@ -35,3 +35,7 @@ region_list_is_set(const struct settings *s)
 {
     return SETTINGS_LIVE(s->cluster.regions[0]) != '\0' && settings_holds_keys(s);
 }
+
+/* Returns a short form of a region's name, which is not 0. Other regions get it, so the formula
+ * must not change. */
+uint16_t region_list_tag(const char *name);

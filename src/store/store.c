@@ -163,6 +163,7 @@ store_free(struct store *s)
     hashtable_fini(&s->table);
     dictionary_free_all(s);
     removals_fini(&s->removals);
+    region_notes_fini(&s->regions);
     unfolding_free_all(&s->unfoldings);
     kept_values_fini(&s->kept);
     stub_free_flash(s->flash);

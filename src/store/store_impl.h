@@ -17,6 +17,7 @@
 #include "store/evict/removal_causes.h"
 #include "store/replica/kept_values.h"
 #include "store/replica/prefix_rules.h"
+#include "store/replica/region_notes.h"
 #include "store/replica/removals.h"
 #include "store/sizing/sizing.h"
 #include "store/slab/hashtable.h"
@@ -284,6 +285,7 @@ struct store {
     _Atomic int64_t unverified;        /* unverified items */
     _Atomic uint64_t unverified_total; /* the same, cumulative */
     struct removals removals;
+    struct region_notes regions;
     _Atomic uint32_t kept_since; /* tombstones that expire after this store second stay; 0: none */
     bool tombstones_due;         /* kept ones were released, and are still in the table */
     uint64_t tombstones_cursor;  /* of the walk that removes them */

@@ -73,6 +73,7 @@ struct store_record {
     /* Its primary is of a release that takes no touch from an offer, so an unverified record of the
      * same version gives way. */
     bool outranks_touches;
+    bool outlives_flushes; /* for store_judge_absent(): only deletions by prefix count */
     uint8_t import; /* enum store_import */
     /* Ignored by store_merge(). */
     uint32_t accessed; /* store seconds of the last access */
@@ -137,6 +138,8 @@ uint64_t store_txn_miss_version(struct store_txn *t);
 /* Notes that some keys have had no owner, so that no node may know of their earlier removals. The
  * note travels with those of store_read_removals(), and matters only to imported records. */
 void store_note_lost_removals(struct store *s, usec_t now);
+/* Returns the version of the last such note, or 0. */
+uint64_t store_lost_removals(const struct store *s);
 
 /* Removes the key's item or tombstone from this node if its version is at most newest. Leaves
  * no tombstone. Returns true if it removed one. */
@@ -412,6 +415,20 @@ struct store_region_marks store_region_marks(const struct store *s);
 void store_set_region_mark(struct store *s, uint64_t mark);
 /* Keeps the earliest of these versions; 0 has no effect. */
 void store_lower_region_since(struct store *s, uint64_t since);
+/* Further numbers that only rise, and that files keep likewise: node/core/region_facts.h. */
+enum store_region_fact {
+    STORE_REGION_DELETED,
+    STORE_REGION_WAITING,
+    STORE_REGION_NAMES,
+    STORE_REGION_BORN,
+    STORE_REGION_FACTS
+};
+uint64_t store_region_fact(const struct store *s, enum store_region_fact fact);
+/* Returns the note for the log. */
+struct removal_note store_raise_region_fact(struct store *s, enum store_region_fact fact,
+                                            uint64_t version);
+/* Reports that a node of release 0.5.0 may have passed on removals up to this version. */
+void store_note_unsorted(struct store *s, uint64_t version);
 /* Keeps distinguishing the removals since this version, as if a node were away. UINT64_MAX: none
  * is. */
 void store_hold_removals(struct store *s, uint64_t version);

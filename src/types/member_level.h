@@ -50,6 +50,7 @@ enum member_capability {
     /* 0.6.0 */
     CAN_HIDE = 6,   /* announces CLUSTER_HIDES until it has offered the records of its files */
     CAN_MISSES = 6, /* takes the records of record_is_miss() */
+    CAN_QUEUE_DELETES = 6, /* queues the records of record_is_region_delete() */
 };
 
 /* The bits of features that each level has added. The releases test them one by one. */

@@ -50,10 +50,11 @@ struct pool {
     usec_t near;   /* 0: each read asks the primary */
     usec_t refill; /* 0: no read waits for a missing key */
     enum pool_regions regions;
-    bool names_regions; /* its line has that option, if only as regions=none */
-    bool names_lag;     /* likewise */
-    usec_t lag;         /* with POOL_REGIONS_DELETES: after which a delete is repeated; else 0 */
-    unsigned line;      /* in the text that was parsed; 0: none */
+    bool names_regions;   /* its line has that option, if only as regions=none */
+    bool names_lag;       /* likewise */
+    usec_t lag;           /* with POOL_REGIONS_DELETES: after which a delete is repeated; else 0 */
+    bool repeats_at_home; /* the deleting region repeats it too */
+    unsigned line;        /* in the text that was parsed; 0: none */
 };
 
 struct pool_prefix {

@@ -48,3 +48,10 @@ record_is_miss(const struct record *r)
 {
     return r->tombstone && r->only_over && r->win_sent;
 }
+
+/* With a fourth mark, it is a delete for the replica's queue: node/replication/region_deletes.h. */
+static inline bool
+record_is_region_delete(const struct record *r)
+{
+    return record_is_miss(r) && r->stale;
+}

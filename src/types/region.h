@@ -13,6 +13,32 @@
 #define REGION_NAME_MAX 31u /* bytes; letters, digits and "_-." */
 #define REGION_LOGIN    "region"
 
+/* Options of a command between regions. Release 0.5.0 neither sends nor reads them. */
+enum region_option {
+    REGION_OPTION_FLUSH = 1,      /* PREFIX: it stands for a flush_all */
+    REGION_OPTION_NO_FLUSHES = 2, /* JUDGE: a flush_all does not outdate the sender's record */
+    REGION_OPTION_SKEWED = 4,     /* ERASE, PREFIX: the clocks differ, so any version goes */
+    REGION_OPTION_IDENTITY = 8,   /* STATUS: the version is the identity of the sender's cluster */
+};
+
+/* The regions that wait for deletes of one node, with a bit for each index. The own region waits
+ * for repeats. Only the pools with regions=deletes count. */
+#define REGION_WAITING_OTHERS 0xfeu
+struct region_waiting {
+    uint8_t any;
+    uint8_t sole; /* for a delete that no other node may have queued */
+};
+
+/* What members tell each other since release 0.6.0. node/region/region_backlog.h has the rules. */
+struct region_report_tail {
+    uint64_t deleted_until; /* no client of this region has deleted later; also without digest */
+    uint64_t born;          /* since then, some member has always known this region's state */
+    uint64_t dropped[REGIONS_MAX]; /* that region may never get some deletes up to here */
+    uint32_t cluster[REGIONS_MAX]; /* the identity of the cluster that its link reaches, or 0 */
+    uint16_t tag[REGIONS_MAX];     /* of the names, so that members with other lists agree */
+    struct region_waiting waiting;
+};
+
 /* What a member adds to its pongs. */
 struct region_report {
     uint64_t run;        /* its nonce */
@@ -28,6 +54,7 @@ struct region_report {
     bool is_quiet;                 /* it moves no records within its cluster */
     bool is_closed;                /* it stops, and all regions have all its changes, */
     uint8_t unsent;                /* ... except those with a bit here, which do not answer */
+    struct region_report_tail tail;
 };
 
 /* What a region answers another one: the lowest or latest values of its members. */
@@ -39,6 +66,11 @@ struct region_status {
     uint64_t hold; /* the other regions are to remember their removals since then */
     uint64_t sent, checked;
     bool knows_sender;
+    /* The rest is 0 if a node of that region has release 0.5.0. */
+    uint64_t wall;    /* its time of day, as a version. The clock may be ahead of that */
+    uint64_t dropped; /* as in a report, for the sender */
+    uint32_t cluster; /* its identity; 0: unknown */
+    bool is_rival;    /* it sends its changes to another cluster with the sender's name */
 };
 
 /* From worst to best. */

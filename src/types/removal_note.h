@@ -29,6 +29,7 @@ enum removal_note_kind {
 struct removal_note {
     enum removal_note_kind kind;
     bool is_learned;  /* another node has removed the records */
+    bool is_local;    /* KEY: its pool does not have regions=writes; this is not encoded */
     bool is_strict;   /* words: of a filter without the keys at level one */
     uint16_t touches; /* KEY: of that version; PREFIX: see store_has_room_for_prefix() */
     uint8_t scale;    /* words: the size of their table; PREFIX: its length in bytes */

@@ -85,7 +85,8 @@ def deletions_keep_to_the_pools_that_travel(r, eu, us):
 
 
 def changes_travel():
-    with Regions("eu", "us") as r, r["eu"].conn() as eu, r["us"].conn() as us:
+    pools = POOLS.replace("lag=1s", "lag=1s repeat=everywhere")
+    with Regions("eu", "us", pools=pools) as r, r["eu"].conn() as eu, r["us"].conn() as us:
         gaps = r.gaps()
         every_change_travels(r, eu, us)
         only_deletes_travel_and_are_repeated(r, eu, us)

@@ -36,6 +36,14 @@ def _library():
     return path
 
 
+def environment(path):
+    """Returns the variables with which a process takes its clock and its faults from that file."""
+    with open(path, "ab") as file:
+        file.truncate(_CLOCK.size + 65536 + 8)
+    return {"LD_PRELOAD": _library(), "TEST_MACHINE": path,
+            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+
+
 class Machines(Cluster):
     """As Cluster.  clocks: {index: seconds ahead}; disks: each node has a data directory."""
 
@@ -60,9 +68,7 @@ class Machines(Cluster):
 
     def start(self, index, **settings):
         self.more["program"] = self.program
-        self.more["env"] = {
-            "LD_PRELOAD": _library(), "TEST_MACHINE": self._file(index),
-            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+        self.more["env"] = environment(self._file(index))
         return super().start(index, **settings)
 
     def set_clock(self, index, ahead):

@@ -81,7 +81,8 @@ def cut_and_rolling_restart_need_no_comparison():
 
 
 def stop_hands_its_repeats_over():
-    with Regions("eu", "us", nodes=2, pools="default regions=deletes lag=8s\n") as r:
+    pools = "default regions=deletes lag=8s repeat=everywhere\n"
+    with Regions("eu", "us", nodes=2, pools=pools) as r:
         write(r["eu"], PAGES, None)
         gaps = r.gaps(["us"])
         r["eu"].leave(1)
@@ -96,8 +97,8 @@ def full_queue_is_repaired():
         fill(r)
         r.cut("us")
         tap.ok(says(r, "eu", "us", "unreachable", ""), "the cut shows")
-        for _ in range(4):
-            write(r["eu"], keys_of(b"session:" + b"x" * 200, 1500), b"x")
+        for turn in range(4):
+            write(r["eu"], keys_of(b"session:%d" % turn + b"x" * 200, 1500), b"x")
             tap.ok(r.sync("eu", "ap"), "the queue for the third region has room")
         tap.ok(poll(lambda: all(rows_of(node)["us:queue_full"] == "yes"
                                 for node in r.nodes(["eu"]))), "the queues are full")

@@ -80,6 +80,9 @@ ring_read(struct membership *c, usec_t until, struct slice saved_ring, usec_t no
         membership_saved_read(c, &m);
     }
     membership_saved_finish(c, r.header.from);
+    if (c->node) {
+        c->node->has_cut_files = !c->saved->run.is_clean;
+    }
     /* The clock may be behind. */
     run_restore(c, until, saved_ring.len == 0 ? 1 : time_limit(until, now), now);
 }

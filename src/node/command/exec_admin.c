@@ -75,7 +75,7 @@ exec_flush_round(struct worker *w, const struct command *c)
     store_flush_end(w->node->store);
     refill_deleted_prefix(w, SLICE(""));
     if (store_flush_floor(w->node->store) > floor) {
-        regions_queue_deletion(w, SLICE(""), store_flush_floor(w->node->store));
+        regions_queue_deletion(w, SLICE(""), store_flush_floor(w->node->store), true);
     }
     if (w->node->wal) {
         wal_buffer_put_flush(w->node->wal, w->index);

@@ -9,6 +9,7 @@
 #include "base/num.h"
 #include "node/command/exec_impl.h"
 #include "node/core/regions.h"
+#include "node/replication/region_deletes.h"
 #include "proto/region_codec.h"
 #include "settings/region_list.h"
 #include "store/store_pools.h"
@@ -44,6 +45,12 @@ pool_of(const struct worker *w, struct slice key, enum pool_regions way)
     const struct pool *pool = regions_pool_of(settings_pools(w->node->settings), key);
 
     return pool != NULL && pool->regions == way ? pool : NULL;
+}
+
+static bool
+has_option(const struct command *c, enum region_option option)
+{
+    return (c->client_flags & option) != 0;
 }
 
 /* Removals from before this region had others cast no doubt. */
@@ -103,11 +110,15 @@ absence_judge(const struct worker *w, const struct store_record *r)
     return store_judge_absent(w->node->store, r, atomic_load(&w->node->regions->unlisted_until));
 }
 
-/* A refill can hide a delete, so any later record or removal counts. */
+/* Only a region that has missed deletes asks this. A refill can hide a delete, so any later record
+ * or removal counts. */
 static enum reply_code
 judge_deletes(struct worker *w, const struct command *c)
 {
-    struct store_record probe = { .key = c->key, .version = as_of(w, c), .as_of = as_of(w, c) };
+    struct store_record probe = { .key = c->key,
+                                  .version = as_of(w, c),
+                                  .as_of = as_of(w, c),
+                                  .outlives_flushes = has_option(c, REGION_OPTION_NO_FLUSHES) };
     bool is_unchanged =
         record_find(w, c).version < probe.version && absence_judge(w, &probe) != STORE_PURGED;
 
@@ -122,7 +133,9 @@ judge_writes(struct worker *w, const struct command *c, struct reply *r)
     struct store_record theirs = { .key = c->key,
                                    .version = c->meta.new_cas,
                                    .touches = (uint16_t)c->meta.vivify_ttl,
-                                   .as_of = as_of(w, c) };
+                                   .as_of = as_of(w, c),
+                                   .outlives_flushes = has_option(c, REGION_OPTION_NO_FLUSHES),
+                                   .import = STORE_IMPORT_REGION };
     int order = held.version != theirs.version ? num_order(held.version, theirs.version)
                 : held.tombstone               ? 0
                                                : num_order(held.touches, theirs.touches);
@@ -173,11 +186,27 @@ values_erase(struct exec_ctx *x, struct slice key, uint64_t version)
     return RPL_DONE;
 }
 
+/* True if the command's version says nothing about the order of writes here. */
+static bool
+version_is_skewed(const struct worker *w, const struct command *c)
+{
+    return has_option(c, REGION_OPTION_SKEWED) || c->meta.new_cas > store_version_limit(w->ctx);
+}
+
+static struct region_entry
+arrival_of(const struct command *c, enum region_step step)
+{
+    return (struct region_entry){ .step = (uint8_t)step,
+                                  .stamp = num_min_u64(c->initial, RECORD_VERSION_MAX),
+                                  .options = c->client_flags & REGION_OPTION_FLUSH,
+                                  .origin = (uint16_t)c->meta.vivify_ttl };
+}
+
 static void
 key_delete(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     if (c->meta.mode == REGION_VERB_DELETE) {
-        regions_queue(x->worker, (struct region_entry){ .step = REGION_STEP_AGAIN }, c->key);
+        region_deletes_share(x->worker, arrival_of(c, REGION_STEP_AGAIN), c->key, c->key);
     }
     exec_delete(x, &(struct command){ .op = OP_DELETE, .key = c->key, .hash = c->hash }, r);
     r->code = RPL_DONE;
@@ -188,20 +217,27 @@ static void
 prefix_delete(struct worker *w, const struct command *c)
 {
     struct slice prefix = exec_has(c, 'I') ? c->key : slice_from(c->key, 1);
-    uint64_t version = c->meta.new_cas;
+    struct region_entry e = arrival_of(c, REGION_STEP_WALK);
+    const struct pool *pool =
+        pool_of(w, prefix, c->meta.new_cas != 0 ? POOL_REGIONS_WRITES : POOL_REGIONS_DELETES);
 
-    if (pool_of(w, prefix, version != 0 ? POOL_REGIONS_WRITES : POOL_REGIONS_DELETES)) {
-        regions_queue(w,
-                      (struct region_entry){
-                          .step = REGION_STEP_WALK, .version = version, .stamp = c->initial },
-                      prefix);
+    if (pool == NULL ||
+        (has_option(c, REGION_OPTION_FLUSH) && !regions_take_flushes(w->node, pool))) {
+        return;
+    }
+    if (pool->regions == POOL_REGIONS_DELETES) {
+        region_deletes_share(w, e, prefix, c->key);
+    } else {
+        e.version = version_is_skewed(w, c) ? store_flush_stamp(w->ctx, 0) : c->meta.new_cas;
+        regions_queue(w, e, prefix);
     }
 }
 
 static void
 status_reply(struct worker *w, const struct command *c, struct reply *r)
 {
-    struct region_status status = regions_status(w->node, c->key, w->now);
+    const uint64_t *cluster = has_option(c, REGION_OPTION_IDENTITY) ? &c->meta.new_cas : NULL;
+    struct region_status status = regions_status(w->node, c->key, cluster, w->now);
 
     /* The agent has not begun. An empty name would make the sender keep its flushes. */
     if (status.name[0] == '\0' && region_list_is_set(w->node->settings)) {
@@ -239,7 +275,11 @@ exec_region(struct exec_ctx *x, const struct command *c, struct reply *r)
         }
         break;
     case REGION_VERB_ERASE:
-        r->code = pool != NULL ? values_erase(x, c->key, c->meta.new_cas) : RPL_DONE;
+        if (pool != NULL && version_is_skewed(w, c)) {
+            key_delete(x, c, r);
+        } else if (pool != NULL) {
+            r->code = values_erase(x, c->key, c->meta.new_cas);
+        }
         break;
     case REGION_VERB_DELETE:
     case REGION_VERB_AGAIN:

@@ -50,7 +50,8 @@ walk_begin(struct exec_ctx *x, const struct key_walk *asked)
     if (d->is_datagram && !asked->is_flush) {
         return RPL_ERROR; /* as for a key dump */
     }
-    if (asked->action == WALK_COUNT && !SETTINGS_LIVE(s->admin.flush_enabled)) {
+    if (asked->action == WALK_COUNT && !asked->is_of_region &&
+        !SETTINGS_LIVE(s->admin.flush_enabled)) {
         return asked->is_flush ? RPL_FLUSH_REFUSED : RPL_PREFIX_REFUSED;
     }
     if (asked->kind != KEY_WALK_DELETE && !s->admin.dump_enabled) {

@@ -125,7 +125,8 @@ step_admit(const struct worker *w, const struct walk_step *step)
 
         return s->admin.dump_enabled ? status : WALK_NO_DUMPS;
     }
-    if (step->action != WALK_LIST && !SETTINGS_LIVE(s->admin.flush_enabled)) {
+    if (step->action != WALK_LIST && !step->is_of_region &&
+        !SETTINGS_LIVE(s->admin.flush_enabled)) {
         return WALK_NO_FLUSHES;
     }
     if ((step->action == WALK_LIST || step->is_dry_run) && !s->admin.dump_enabled) {
@@ -235,7 +236,8 @@ step_apply(struct worker *w, const struct walk_step *step, struct removal_note *
     prefix_sync_pass_on(w, note);
     refill_deleted_prefix(w, step->has_scope ? SLICE("") : step->text);
     if (travels) {
-        regions_queue_deletion(w, step->has_scope ? SLICE("") : step->text, note->version);
+        regions_queue_deletion(w, step->has_scope ? SLICE("") : step->text, note->version,
+                               step->has_scope && step->scope.is_flush);
     }
     return WALK_DONE;
 }

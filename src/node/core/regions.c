@@ -1,7 +1,9 @@
 #include "node/core/regions.h"
+#include "node/core/region_facts.h"
 #include "node/core/worker.h"
 #include "proto/region_codec.h"
 #include "settings/region_list.h"
+#include "store/store.h"
 #include "store/store_replication.h"
 #include "types/key_scope.h"
 
@@ -42,52 +44,49 @@ regions_queue_limit(const struct node *n)
 
 /* -- changes ----------------------------------------------------------------------------------- */
 
-/* Without an entry, it reports a change that only a comparison can carry. */
 static void
-inbox_put(struct worker *w, const struct region_entry *e, const char *key)
+inbox_lose(struct worker *w, unsigned pools)
 {
     struct regions_inbox *in = &w->node->regions->inbox[w->index];
-    size_t limit = regions_queue_limit(w->node) / w->node->worker_count;
 
-    if (region_list_is_set(w->node->settings)) {
-        spin_lock(&in->lock);
-        in->has_lost |= e == NULL || region_queue_bytes(&in->queue) > limit ||
-                        !region_queue_put(&in->queue, e, key);
-        spin_unlock(&in->lock);
-    }
+    spin_lock(&in->lock);
+    in->lost |= pools;
+    spin_unlock(&in->lock);
 }
 
 void
 regions_queue(struct worker *w, struct region_entry e, struct slice key)
 {
+    struct regions_inbox *in = &w->node->regions->inbox[w->index];
+    size_t limit = regions_queue_limit(w->node) / w->node->worker_count;
+
     e.key_len = (uint8_t)key.len;
-    inbox_put(w, &e, key.ptr);
+    if (!region_list_is_set(w->node->settings)) {
+        return;
+    }
+    spin_lock(&in->lock);
+    if (region_queue_bytes(&in->queue) > limit || !region_queue_put(&in->queue, &e, key.ptr)) {
+        in->lost |= regions_lost_with(&e);
+    }
+    spin_unlock(&in->lock);
 }
 
-void
+bool
 regions_queue_change(struct worker *w, const struct store_record *r, bool is_miss)
 {
     const struct pool *pool = regions_pool_of(settings_pools(w->node->settings), r->key);
     bool is_gone = r->tombstone || (r->expires != 0 && r->expires <= store_seconds(w->ctx));
 
-    if (pool != NULL && pool->regions == POOL_REGIONS_WRITES) {
-        /* A touched value outranks a tombstone of its version. */
-        regions_queue(w,
-                      (struct region_entry){ .step = is_gone ? REGION_STEP_ERASE : REGION_STEP_READ,
-                                             .version = r->version + (r->touches != 0),
-                                             .bytes = (uint32_t)r->value.len },
-                      r->key);
-    } else if (pool != NULL && !is_miss && (is_gone || (r->stale && !r->win_sent))) {
-        regions_queue(w, (struct region_entry){ .step = REGION_STEP_DELETE }, r->key);
+    if (pool == NULL || pool->regions == POOL_REGIONS_DELETES) {
+        return pool != NULL && !is_miss && (is_gone || (r->stale && !r->win_sent));
     }
-}
-
-void
-regions_queue_emptied(struct worker *w, struct slice key)
-{
-    if (regions_travel(w->node) && !regions_carry_writes(w->node, key)) {
-        regions_queue_change(w, &(struct store_record){ .key = key, .tombstone = true }, false);
-    }
+    /* A touched value outranks a tombstone of its version. */
+    regions_queue(w,
+                  (struct region_entry){ .step = is_gone ? REGION_STEP_ERASE : REGION_STEP_READ,
+                                         .version = r->version + (r->touches != 0),
+                                         .bytes = is_gone ? 0 : (uint32_t)r->value.len },
+                  r->key);
+    return false;
 }
 
 /* Returns the prefix's pool if that travels, and is deleted up to the version. A NUL stands for the
@@ -101,38 +100,54 @@ prefix_deleted(const struct node *n, const struct pools *p, struct slice prefix,
 }
 
 static void
-prefix_queue(struct worker *w, const struct pools *p, struct slice prefix, uint64_t version)
+prefix_queue(struct worker *w, const struct pools *p, struct slice prefix, struct region_entry e)
 {
-    const struct pool *pool = prefix_deleted(w->node, p, prefix, version);
+    const struct pool *pool = prefix_deleted(w->node, p, prefix, e.version);
 
-    if (pool != NULL) {
-        version = pool->regions == POOL_REGIONS_WRITES ? version : 0;
-        regions_queue(w, (struct region_entry){ .step = REGION_STEP_PREFIX, .version = version },
-                      prefix);
+    if (pool != NULL && pool->regions == POOL_REGIONS_WRITES) {
+        regions_queue(w, e, prefix);
+    } else if (pool != NULL) {
+        e.version = 0;
+        regions_queue(w, e, prefix);
+        (void)region_facts_add(w, (struct region_waiting){ .any = REGION_WAITING_OTHERS });
     }
 }
 
 void
-regions_queue_deletion(struct worker *w, struct slice prefix, uint64_t version)
+regions_queue_deletion(struct worker *w, struct slice prefix, uint64_t version, bool is_flush)
 {
     const struct pools *p = settings_pools(w->node->settings);
+    struct region_entry e = { .step = REGION_STEP_PREFIX,
+                              .version = version,
+                              .options = is_flush ? REGION_OPTION_FLUSH : 0 };
 
     if (p == NULL || !p->has_regions) {
         return;
     }
-    prefix_queue(w, p, prefix, version);
+    prefix_queue(w, p, prefix, e);
     for (const struct pool_prefix *at = p->prefix; at < p->prefix + p->prefix_count; at++) {
         if (at->bytes.len > prefix.len && slice_starts(at->bytes, prefix)) {
-            prefix_queue(w, p, at->bytes, version);
+            prefix_queue(w, p, at->bytes, e);
         }
     }
+}
+
+/* Returns the pool's bits for inbox.lost. NULL is allowed. */
+static unsigned
+pool_bit(const struct pool *pool)
+{
+    if (pool == NULL || pool->regions == POOL_REGIONS_NONE) {
+        return 0;
+    }
+    return 1u << pool->regions | (pool->repeats_at_home ? REGIONS_LOST_REPEATS : 0);
 }
 
 void
 regions_check_scope(struct worker *w, uint64_t entry, const struct pool_tenant *writer)
 {
     const struct pools *p = settings_pools(w->node->settings);
-    bool is_known = key_scope_length(entry) == 0, may_travel = writer == NULL;
+    bool is_known = key_scope_length(entry) == 0;
+    unsigned pools = 0;
 
     if (p == NULL || !p->has_regions) {
         return;
@@ -140,27 +155,36 @@ regions_check_scope(struct worker *w, uint64_t entry, const struct pool_tenant *
     for (unsigned i = 0; !is_known && i < p->prefix_count; i++) {
         is_known = (entry | KEY_SCOPE_INCLUDES) == key_scope_entry(p->prefix[i].bytes, true);
     }
-    for (unsigned id = 0; !may_travel && id < p->id_count; id++) {
-        may_travel = writer->right[id] == POOL_RIGHT_WRITE && p->region.right[id] != 0;
+    for (unsigned id = 0; !is_known && id < p->id_count; id++) {
+        pools |=
+            writer == NULL || writer->right[id] == POOL_RIGHT_WRITE ? pool_bit(&p->pool[id]) : 0;
     }
-    if (!is_known && may_travel) {
-        atomic_store(&w->node->regions->has_hidden_scope, true);
-        inbox_put(w, NULL, NULL);
+    w->node->regions->hidden_scopes |= pools;
+    inbox_lose(w, region_list_is_set(w->node->settings) ? pools : 0);
+    if (pools >> POOL_REGIONS_DELETES & 1) {
+        (void)region_facts_add(w, (struct region_waiting){ .any = REGION_WAITING_OTHERS });
     }
 }
 
-bool
-regions_flush_may_travel(const struct node *n, usec_t due)
+unsigned
+regions_flushed_pools(const struct node *n, usec_t due)
 {
     const struct pools *p = settings_pools(n->settings);
     uint64_t version = store_version_at(n->store, due - USEC_PER_SEC);
-    bool may =
-        atomic_load(&n->regions->has_hidden_scope) || prefix_deleted(n, p, SLICE(""), version);
+    unsigned pools = n->regions->hidden_scopes | pool_bit(prefix_deleted(n, p, SLICE(""), version));
 
-    for (unsigned i = 0; !may && p != NULL && i < p->prefix_count; i++) {
-        may = prefix_deleted(n, p, p->prefix[i].bytes, version) != NULL;
+    for (unsigned i = 0; p != NULL && i < p->prefix_count; i++) {
+        pools |= pool_bit(prefix_deleted(n, p, p->prefix[i].bytes, version));
     }
-    return may;
+    return pools;
+}
+
+bool
+regions_take_flushes(const struct node *n, const struct pool *pool)
+{
+    return SETTINGS_LIVE(n->settings->admin.flush_enabled) &&
+           (pool->regions != POOL_REGIONS_WRITES ||
+            SETTINGS_LIVE(n->settings->cluster.region_flush));
 }
 
 /* -- reports ----------------------------------------------------------------------------------- */
@@ -176,10 +200,15 @@ regions_write_report(struct node *n, char *out)
     }
     spin_lock(&r->lock);
     r->report.since = since;
+    /* Until the agent has named its regions, the members would take this for lost deletes. */
+    r->report.tail.deleted_until = r->report.digest != 0 || !region_list_is_set(n->settings)
+                                       ? store_region_fact(n->store, STORE_REGION_DELETED)
+                                       : 0;
     region_codec_write_report(&r->report, out);
+    region_codec_write_tail(&r->report.tail, out + REGION_CODEC_REPORT);
     r->closed_reports = r->report.is_closed ? r->closed_reports + 1 : 0;
     spin_unlock(&r->lock);
-    return REGION_CODEC_REPORT;
+    return REGION_CODEC_REPORT + REGION_CODEC_TAIL;
 }
 
 void
@@ -188,8 +217,10 @@ regions_take_report(struct node *n, node_id from, struct slice bytes)
     struct regions *r = n->regions;
     struct region_report report;
     bool has_report = region_codec_read_report(bytes, &report);
+    uint64_t deleted_until = has_report ? report.tail.deleted_until : 0;
 
     store_lower_region_since(n->store, has_report ? report.since : 0);
+    (void)store_raise_region_fact(n->store, STORE_REGION_DELETED, deleted_until);
     has_report = has_report && report.digest != 0;
     spin_lock(&r->lock);
     struct regions_member *m = (struct regions_member *)(void *)r->members.ptr;
@@ -198,14 +229,14 @@ regions_take_report(struct node *n, node_id from, struct slice bytes)
         if (m->id == from && has_report && report.run == m->run) {
             m->report = report;
         } else if (m->id == from && !has_report) {
-            m->report = (struct region_report){ 0 };
+            m->report = (struct region_report){ .tail.deleted_until = deleted_until };
         }
     }
     spin_unlock(&r->lock);
 }
 
 struct region_status
-regions_status(struct node *n, struct slice sender, usec_t now)
+regions_status(struct node *n, struct slice sender, const uint64_t *cluster, usec_t now)
 {
     struct regions *r = n->regions;
 
@@ -213,14 +244,23 @@ regions_status(struct node *n, struct slice sender, usec_t now)
     struct region_status status = r->status;
 
     for (unsigned i = 1; i < r->count; i++) {
-        if (slice_is(sender, r->row[i].name)) {
-            status.knows_sender = true;
-            status.sent = r->row[i].sent;
-            status.checked = r->row[i].checked;
+        const struct regions_row *row = &r->row[i];
+
+        if (!slice_is(sender, row->name)) {
+            continue;
         }
+        /* A cluster that tells its identity has no node of release 0.5.0. */
+        status.is_rival =
+            row->cluster != 0 && (cluster == NULL || (*cluster != 0 && *cluster != row->cluster));
+        status.knows_sender = !status.is_rival || cluster != NULL;
+        status.sent = row->sent;
+        status.checked = row->checked;
+        status.dropped = row->dropped;
+        r->rival_at[i] = status.is_rival ? now : r->rival_at[i];
     }
     spin_unlock(&r->lock);
     status.clock = store_version_at(n->store, now);
+    status.wall = status.wall != 0 ? store_version_of_time(store_wall(n->store, now)) : 0;
     return status;
 }
 

@@ -12,12 +12,14 @@
 
 #define REGIONS_REASON_MAX 160u /* bytes, with the NUL */
 
+#define REGIONS_LOST_REPEATS 1u /* in inbox.lost: this region was to repeat a delete */
+
 struct store_record;
 
 struct regions_inbox {
     _Alignas(64) struct spin lock;
     struct region_queue queue;
-    bool has_lost; /* a change is not in the queue */
+    unsigned lost; /* 1 << enum pool_regions, for the pools of changes that are not in the queue */
 };
 
 /* Another member that holds keys. */
@@ -42,6 +44,9 @@ struct regions_row {
     uint64_t gaps;           /* comparisons that have begun */
     uint64_t sent_bytes, received_bytes;
     uint64_t sent, checked; /* as in a report: the lowest of all members */
+    uint64_t dropped;       /* likewise: the highest */
+    uint32_t cluster;       /* the identity of the cluster that the link has last reached, or 0 */
+    bool has_rival;         /* another cluster keeps asking under that region's name */
 };
 
 /* Zeroed: the node has no regions. */
@@ -53,13 +58,15 @@ struct regions {
     struct regions_row row[REGIONS_MAX];
     struct buf members;      /* of struct regions_member; only the agent adds and removes them */
     unsigned closed_reports; /* pongs since the report has is_closed */
+    usec_t rival_at[REGIONS_MAX]; /* when another cluster last asked under a row's name; 0: never */
 
     _Atomic uint64_t check_until;    /* see node/region/region_marks.h */
     _Atomic uint64_t unlisted_until; /* no other region has listed this one then */
     _Atomic usec_t declined_at;      /* a flush that stayed here last kept a value out; 0: never */
     _Atomic uint64_t view_seen;      /* the agent uses no earlier view; 0: there is no agent */
-    _Atomic bool has_hidden_scope;   /* regions_check_scope() has met a prefix within a pool */
-    usec_t log_at;                   /* of the maintenance thread */
+    _Atomic unsigned hidden_scopes; /* as inbox.lost: regions_check_scope() has met such prefixes */
+    _Atomic uint32_t fresh;         /* see region_facts.h */
+    _Atomic usec_t log_at;          /* when marks and facts are to be logged */
     struct regions_inbox inbox[NODE_WORKERS_MAX];
 };
 
@@ -71,33 +78,48 @@ size_t regions_queue_limit(const struct node *n);
 
 /* These run in the worker's thread, and have no effect on a node without regions. */
 void regions_queue(struct worker *w, struct region_entry e, struct slice key);
-/* Queues a client's change, as far as its pool lets it travel. Call it if regions_travel().
+/* Queues a client's change in a pool with regions=writes. Call it if regions_travel(). Returns true
+ * if it is a delete in a pool with regions=deletes instead: node/replication/region_deletes.h.
  * is_miss: r is the tombstone of a write that has found no key. It is no delete. */
-void regions_queue_change(struct worker *w, const struct store_record *r, bool is_miss);
-/* Queues a delete that has left an empty value, if the key's pool sends only deletes. */
-void regions_queue_emptied(struct worker *w, struct slice key);
+bool regions_queue_change(struct worker *w, const struct store_record *r, bool is_miss);
 /* Queues the deletion of the keys with a prefix, which the store has applied. With an empty prefix,
  * it queues each pool's prefix that is deleted up to that version. */
-void regions_queue_deletion(struct worker *w, struct slice prefix, uint64_t version);
+void regions_queue_deletion(struct worker *w, struct slice prefix, uint64_t version, bool is_flush);
 /* Takes the first entry of a scope (types/key_scope.h) that is being deleted. If that is a prefix
  * within a pool, the node has only its hash, and leaves the deletion to a comparison. writer: the
  * tenant's rights, or NULL. */
 void regions_check_scope(struct worker *w, uint64_t entry, const struct pool_tenant *writer);
 
-/* True if a delayed flush that was due at this time may have deleted keys that travel. Any thread.
- */
-bool regions_flush_may_travel(const struct node *n, usec_t due);
+/* Returns the kinds of pools, as inbox.lost, in which a delayed flush that was due at this time may
+ * have deleted keys. Any thread. */
+unsigned regions_flushed_pools(const struct node *n, usec_t due);
+/* True if a flush_all of another region empties the pool here. Any thread. */
+bool regions_take_flushes(const struct node *n, const struct pool *pool);
 
 /* Writes this node's report into a member's pong. Returns its bytes, or 0. Any thread. */
 size_t regions_write_report(struct node *n, char *out);
 /* Takes what follows the other figures in a member's pong. Any thread. */
 void regions_take_report(struct node *n, node_id from, struct slice bytes);
-/* Returns the answer to a region that asks with this name. Any thread. */
-struct region_status regions_status(struct node *n, struct slice sender, usec_t now);
+/* Returns the answer to a region that asks with this name. cluster: the identity of its cluster, 0
+ * if it does not know that yet, or NULL if it has release 0.5.0. Any thread. */
+struct region_status regions_status(struct node *n, struct slice sender, const uint64_t *cluster,
+                                    usec_t now);
 /* Copies the rows, and returns their number. Any thread. */
 unsigned regions_rows(struct node *n, struct regions_row ret[REGIONS_MAX]);
-/* True every few seconds, when the marks are to be logged. The maintenance thread. */
+/* True when the marks and the facts are to be logged. The maintenance thread. */
 bool regions_marks_are_due(struct node *n, usec_t now);
+
+/* Returns the bits of inbox.lost for an entry. */
+static inline unsigned
+regions_lost_with(const struct region_entry *e)
+{
+    bool has_arrived = e->step == REGION_STEP_AGAIN || e->step == REGION_STEP_WALK;
+
+    if (!region_entry_is_delete(e)) {
+        return 1u << POOL_REGIONS_WRITES;
+    }
+    return has_arrived ? REGIONS_LOST_REPEATS : 1u << POOL_REGIONS_DELETES;
+}
 
 /* True if some pool travels. Any thread. */
 static inline bool
@@ -118,12 +140,12 @@ regions_pool_of(const struct pools *p, struct slice key)
     return pool != NULL && pool->regions != POOL_REGIONS_NONE ? pool : NULL;
 }
 
-/* True if the key's changes travel with their values. */
+/* True if the key's pool travels in that way. */
 static inline bool
-regions_carry_writes(const struct node *n, struct slice key)
+regions_carry(const struct node *n, struct slice key, enum pool_regions way)
 {
     const struct pool *pool =
         regions_travel(n) ? regions_pool_of(settings_pools(n->settings), key) : NULL;
 
-    return pool != NULL && pool->regions == POOL_REGIONS_WRITES;
+    return pool != NULL && pool->regions == way;
 }

@@ -380,7 +380,7 @@ step_next(const struct client *d, uint64_t cursor)
         .cursor = cursor,
         .version = walk->action == WALK_SWEEP ? walk->first_version : walk->version,
         .may_raise = walk->may_raise,
-        .is_of_region = walk->is_of_region && walk->action == WALK_APPLY,
+        .is_of_region = walk->is_of_region && walk->action >= WALK_STAMP,
         .text = slice_of(walk->text, walk->text_len),
     };
 

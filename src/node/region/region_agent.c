@@ -1,16 +1,18 @@
 #include "node/region/region_agent.h"
+#include "base/hash.h"
 #include "base/num.h"
 #include "cluster/isolation.h"
 #include "node/region/region_compare.h"
+#include "node/region/region_repeats.h"
 #include "node/region/region_rows.h"
 #include "store/store_replication.h"
 
 #include <stdlib.h>
 
-#define DRAIN_EVERY    (5 * USEC_PER_MSEC) /* so that changes travel in batches */
-#define DRAIN_IDLE     (25 * USEC_PER_MSEC)
-#define MARKS_EVERY    (50 * USEC_PER_MSEC)
-#define REPEATS_FACTOR 4u
+#define DRAIN_EVERY (5 * USEC_PER_MSEC) /* so that changes travel in batches */
+#define DRAIN_IDLE  (25 * USEC_PER_MSEC)
+#define MARKS_EVERY (50 * USEC_PER_MSEC)
+#define RIVAL_GONE  (3 * USEC_PER_SEC) /* since it has last asked */
 
 struct region_agent {
     struct store_ctx *ctx;
@@ -21,9 +23,9 @@ struct region_agent {
     struct region_marks marks;
     struct region_link link[REGIONS_MAX];
     struct region_compare compare[REGIONS_MAX];
-    struct region_queue drained;            /* takes the place of an inbox's queue */
-    struct region_queue repeats[POOLS_IDS]; /* each pool has one lag, so each is in order */
-    size_t repeat_bytes;
+    struct region_backlog backlog;
+    struct region_queue drained; /* takes the place of an inbox's queue */
+    struct region_repeats repeats;
     usec_t drain_at, marks_at, changed_at;
     usec_t flush_due; /* of a delayed flush */
     uint64_t view_number;
@@ -41,7 +43,8 @@ region_agent_new(struct node *n)
     }
     memset(a, 0, sizeof *a);
     a->context = (struct region_link_context){ .node = n, .name = a->link[0].region.name };
-    a->in = (struct region_marks_input){ .node = n, .link = a->link };
+    a->in = (struct region_marks_input){ .node = n, .link = a->link, .backlog = &a->backlog };
+    region_backlog_init(&a->backlog, n);
     a->marks.own.mark = store_region_marks(n->store).mark;
     a->flush_due = INT64_MAX;
     a->was_alone = n->view != NULL && view_is_serving(n->view);
@@ -59,11 +62,7 @@ links_free(struct region_agent *a)
     while (a->in.count > 0) {
         region_link_fini(&a->link[--a->in.count]);
     }
-    for (unsigned id = 0; id < POOLS_IDS; id++) {
-        region_queue_fini(&a->repeats[id]);
-    }
-    a->repeat_bytes = 0;
-    memset(a->compare, 0, sizeof a->compare);
+    region_repeats_fini(&a->repeats);
 }
 
 void
@@ -113,7 +112,44 @@ setup_changed(struct region_agent *a)
     comparisons_cancel(a);
 }
 
-/* Another address keeps the queue. Other names begin anew, and a comparison replaces the queues. */
+/* The regions that stay keep their links, with the queues. A new one has missed the deletes so far,
+ * unless this node has only just started. */
+static void
+links_replace(struct region_agent *a, const struct region_list *list)
+{
+    uint64_t deleted = store_region_fact(a->in.node->store, STORE_REGION_DELETED);
+    struct region_link old[REGIONS_MAX];
+    unsigned taken = 0;
+
+    for (unsigned k = 0; k < a->in.count; k++) {
+        region_link_close(&a->link[k]);
+        old[k] = a->link[k];
+    }
+    for (unsigned i = 0; i < list->count; i++) {
+        unsigned k = i != 0;
+
+        while (i != 0 && k < a->in.count && strcmp(old[k].region.name, list->entry[i].name) != 0) {
+            k++;
+        }
+        if (k < a->in.count) {
+            a->link[i] = old[k];
+            a->link[i].region = list->entry[i];
+            taken |= 1u << k;
+        } else {
+            region_link_init(&a->link[i], &list->entry[i], &a->context);
+            a->link[i].dropped = i != 0 && (a->in.count > 0 || a->was_alone) ? deleted : 0;
+        }
+    }
+    for (unsigned k = 0; k < a->in.count; k++) {
+        if ((taken >> k & 1) == 0) {
+            region_link_fini(&old[k]);
+        }
+    }
+    a->in.count = list->count;
+    memset(a->compare, 0, sizeof a->compare);
+}
+
+/* Other names begin with a comparison. */
 static void
 list_adopt(struct region_agent *a, const struct region_list *list)
 {
@@ -129,11 +165,8 @@ list_adopt(struct region_agent *a, const struct region_list *list)
     if (a->was_alone) {
         atomic_store(&a->in.node->regions->unlisted_until, a->context.clock);
     }
+    links_replace(a, list);
     a->was_alone = list->count == 0;
-    links_free(a);
-    for (; a->in.count < list->count; a->in.count++) {
-        region_link_init(&a->link[a->in.count], &list->entry[a->in.count], &a->context);
-    }
     a->in.names = list->digest;
     memset(m->checked, 0, sizeof m->checked);
     memset(m->synced_until, 0, sizeof m->synced_until);
@@ -141,10 +174,22 @@ list_adopt(struct region_agent *a, const struct region_list *list)
     m->unheard = 0;
     setup_changed(a);
     if (list->count == 0) {
+        region_repeats_fini(&a->repeats);
         *m = (struct region_marks){ 0 };
         store_set_region_mark(a->in.node->store, 0);
         store_hold_removals(a->in.node->store, UINT64_MAX);
     }
+}
+
+/* A copy of the data directories has the same cluster, but may have another installation. */
+static uint32_t
+cluster_identity(const struct view *v, const struct settings *s)
+{
+    uint64_t cluster = v->quorum.ring.cluster;
+    uint64_t parts[] = { cluster,
+                         hash_bytes(s->cluster.installation, strlen(s->cluster.installation)) };
+
+    return cluster != 0 ? (uint32_t)hash_bytes(parts, sizeof parts) | 1 : 0;
 }
 
 static void
@@ -158,6 +203,7 @@ settings_follow(struct region_agent *a)
     struct err_detail why;
 
     a->has_served |= view_is_serving(a->in.view);
+    a->context.cluster = cluster_identity(a->in.view, s);
     (void)settings_text(s, SETTING_region, own);
     (void)settings_text(s, SETTING_regions, others);
     /* The two may be read between their changes, and not fit together. */
@@ -175,55 +221,10 @@ settings_follow(struct region_agent *a)
 
 /* -- changes ----------------------------------------------------------------------------------- */
 
-/* The own region's queue takes the repeats, which pile up for a whole lag in any case. */
-static size_t
-link_limit(const struct region_agent *a, unsigned link)
+static bool
+node_stops(const struct view *v)
 {
-    size_t limit = regions_queue_limit(a->in.node);
-
-    return link == 0 ? REPEATS_FACTOR * limit : limit / (a->in.count - 1);
-}
-
-/* Each region repeats its own deletes, and those that it has got. So no cut delays that. */
-static void
-repeat_add(struct region_agent *a, struct region_entry e, const char *key)
-{
-    const struct pools *p = settings_pools(a->in.node->settings);
-    const struct pool *pool = regions_pool_of(p, slice_of(key, e.key_len));
-
-    if (pool == NULL || pool->regions != POOL_REGIONS_DELETES) {
-        return;
-    }
-    e.step = e.step == REGION_STEP_DELETE || e.step == REGION_STEP_AGAIN ? REGION_STEP_AGAIN
-                                                                         : REGION_STEP_WALK;
-    e.stamp = store_version_of_time(store_time_of(a->context.clock) + pool->lag);
-    if (a->repeat_bytes > link_limit(a, 0) ||
-        !region_queue_put(&a->repeats[pool - p->pool], &e, key)) {
-        a->link[0].has_lost = true;
-        a->in.repeats_lost_at = a->in.now;
-    } else {
-        a->repeat_bytes += sizeof e + e.key_len;
-    }
-}
-
-/* hands_over: the node stops, so the new primaries are to repeat all of them. */
-static void
-repeats_release(struct region_agent *a, bool hands_over)
-{
-    struct region_entry e;
-
-    for (unsigned id = 0; a->repeat_bytes > 0 && id < POOLS_IDS; id++) {
-        for (const char *key; (key = region_queue_first(&a->repeats[id], &e)) != NULL &&
-                              (hands_over || e.stamp < a->context.clock);) {
-            if (e.stamp >= a->context.clock) {
-                e.step = e.step == REGION_STEP_AGAIN ? REGION_STEP_DELETE : REGION_STEP_PREFIX;
-            }
-            e.stamp = a->in.clock - 1;
-            region_link_queue(&a->link[0], &e, key, link_limit(a, 0));
-            a->repeat_bytes -= sizeof e + e.key_len;
-            region_queue_pop(&a->repeats[id]);
-        }
-    }
+    return v->node[v->self].info.phase == PHASE_DRAINING && !view_is_serving(v);
 }
 
 static void
@@ -231,29 +232,34 @@ entry_route(struct region_agent *a, struct region_entry e, const char *key)
 {
     bool stays = e.step == REGION_STEP_AGAIN || e.step == REGION_STEP_WALK;
 
+    /* A node that stops would get back each repeat that it hands over. */
+    if ((e.options & REGION_ENTRY_COPY) == 0 || !node_stops(a->in.view)) {
+        region_repeats_add(&a->repeats, &a->in, e, key);
+    }
     /* Work from another region holds the mark at its sender's. With the as_of itself, marks would
      * lower each other forever. */
     e.stamp = e.stamp != 0
-                  ? store_version_of_time(store_time_of(num_min_u64(e.stamp, a->in.clock)) +
-                                          REGION_MARK_MARGIN)
+                  ? region_marks_after(num_min_u64(e.stamp, a->in.clock), REGION_MARK_MARGIN)
                   : UINT64_MAX;
     e.stamp = num_min_u64(e.stamp, a->in.clock - 1);
+    if (!stays && region_entry_is_delete(&e)) {
+        e.origin = region_list_tag(a->context.name);
+    }
     for (unsigned i = 1; !stays && i < a->in.count; i++) {
-        region_link_queue(&a->link[i], &e, key, link_limit(a, i));
+        region_link_queue(&a->link[i], &e, key, region_marks_queue_limit(&a->in, i));
     }
-    if (e.step == REGION_STEP_WALK) {
-        region_link_queue(&a->link[0], &e, key, link_limit(a, 0));
-    }
-    if (stays || e.step == REGION_STEP_DELETE || e.step == REGION_STEP_PREFIX) {
-        repeat_add(a, e, key);
+    if (e.step == REGION_STEP_WALK && (e.options & REGION_ENTRY_COPY) == 0) {
+        region_link_queue(&a->link[0], &e, key, region_marks_queue_limit(&a->in, 0));
     }
 }
 
-/* What a node does before it has met its cluster must cost no region a key. */
+/* What a node does before it has met its cluster must cost no region a key that no client has
+ * deleted. So only deletes of single keys travel then, and a comparison carries the rest. */
 static void
 inboxes_drain(struct region_agent *a)
 {
-    bool sends = a->in.count > 0 && !isolation_holds(a->in.view), has_lost = false;
+    bool is_isolated = isolation_holds(a->in.view);
+    unsigned lost = 0;
     struct region_entry e;
 
     for (unsigned i = 0; i < a->in.node->worker_count; i++) {
@@ -263,31 +269,29 @@ inboxes_drain(struct region_agent *a)
         spin_lock(&inbox->lock);
         a->drained = inbox->queue;
         inbox->queue = empty;
-        has_lost |= inbox->has_lost || (!sends && a->drained.count > 0);
-        inbox->has_lost = false;
+        lost |= inbox->lost;
+        inbox->lost = 0;
         spin_unlock(&inbox->lock);
         a->changed_at = a->drained.count > 0 ? a->context.now : a->changed_at;
         for (const char *key; (key = region_queue_first(&a->drained, &e)) != NULL;
              region_queue_pop(&a->drained)) {
-            if (sends) {
+            if (a->in.count > 0 && (!is_isolated || e.step == REGION_STEP_DELETE)) {
                 entry_route(a, e, key);
+            } else {
+                lost |= regions_lost_with(&e);
             }
         }
     }
     /* No command runs when a delayed flush applies, so only a comparison can carry it. */
-    has_lost |=
-        a->context.now >= a->flush_due && regions_flush_may_travel(a->in.node, a->flush_due);
+    lost |= a->context.now >= a->flush_due ? regions_flushed_pools(a->in.node, a->flush_due) : 0;
     a->flush_due = store_flush_due(a->ctx);
-    region_marks_owe(&a->marks, has_lost ? REGION_OWES_LOSS : REGION_OWES_NOTHING);
+    region_marks_owe(&a->marks, lost != 0 ? REGION_OWES_LOSS : REGION_OWES_NOTHING);
+    region_backlog_drop(&a->marks, &a->in,
+                        (lost >> POOL_REGIONS_DELETES & 1 ? REGION_WAITING_OTHERS : 0) |
+                            (lost & REGIONS_LOST_REPEATS));
 }
 
 /* -- steps ------------------------------------------------------------------------------------- */
-
-static bool
-node_stops(const struct view *v)
-{
-    return v->node[v->self].info.phase == PHASE_DRAINING && !view_is_serving(v);
-}
 
 /* A stop waits until the other members have heard that it loses nothing, or that is hopeless. */
 static void
@@ -297,7 +301,7 @@ marks_publish(struct region_agent *a)
     struct region_marks *m = &a->marks;
     struct regions_row row[REGIONS_MAX];
     struct region_status status = { .name = "" };
-    bool is_idle = a->repeat_bytes == 0 && m->debt == REGION_OWES_NOTHING;
+    bool is_idle = a->repeats.bytes == 0 && m->debt == REGION_OWES_NOTHING;
 
     m->own.unsent = 0;
     for (unsigned i = 0; i < a->in.count; i++) {
@@ -317,6 +321,11 @@ marks_publish(struct region_agent *a)
     shared->count = a->in.count;
     memcpy(shared->row, row, a->in.count * sizeof row[0]);
     shared->closed_reports = m->own.is_closed ? shared->closed_reports : 0;
+    for (unsigned i = 1; i < a->in.count; i++) {
+        usec_t *since = &a->link[i].rival_since, at = shared->rival_at[i];
+
+        *since = at == 0 || a->in.now - at > RIVAL_GONE ? 0 : *since != 0 ? *since : at;
+    }
     bool is_heard = shared->closed_reports >= 2 * m->live;
     spin_unlock(&shared->lock);
     atomic_store(&a->in.node->holds_stop,
@@ -343,7 +352,7 @@ region_agent_step(struct region_agent *a, const struct view *v, usec_t now)
     }
     if (marks_are_due || now >= a->drain_at) {
         inboxes_drain(a);
-        repeats_release(a, node_stops(v));
+        region_repeats_release(&a->repeats, &a->in, node_stops(v));
         a->in.clock = a->context.clock;
         a->drain_at = now + (now - a->changed_at < USEC_PER_SEC ? DRAIN_EVERY : DRAIN_IDLE);
     }

@@ -2,8 +2,8 @@
  * region_agent.h - sends a node's changes to the other regions, and repairs what they have missed.
  *
  * The agent takes the changes from the workers' inboxes (node/core/regions.h), and gives them to a
- * link for each region (region_link.h). It repeats the deletes of a pool after its lag. It follows
- * the settings and the pools while it runs. region_marks.h decides when regions are in sync.
+ * link for each region (region_link.h). It follows the settings and the pools while it runs.
+ * region_repeats.h repeats deletes, and region_marks.h decides when regions are in sync.
  *
  * It does no I/O. Its driver calls region_agent_step(), and then serves the connections as
  * region_conn.h says. One thread, which is no worker. Tested in t/sim/regions.c.

@@ -15,12 +15,6 @@ struct listing {
     bool lacks_memory;
 };
 
-static uint64_t
-version_after(uint64_t version, usec_t time)
-{
-    return store_version_of_time(store_time_of(version) + time);
-}
-
 static void
 listing_add(void *arg, const struct store_record *r)
 {
@@ -36,7 +30,7 @@ listing_add(void *arg, const struct store_record *r)
         (l->compare->pass == REGION_PASS_WRITES
              ? pool->regions == POOL_REGIONS_WRITES
              : pool->regions == POOL_REGIONS_DELETES &&
-                   r->version <= version_after(l->compare->lost_until, pool->lag))) {
+                   r->version <= region_marks_after(l->compare->lost_until, pool->lag))) {
         l->lacks_memory |= !region_link_list(l->link, &e, r->key.ptr);
     }
 }
@@ -91,12 +85,22 @@ pass_scan(struct region_compare *c, const struct region_marks_input *in, struct 
     return true;
 }
 
+/* A status that has the gap also tells of the deletes that were lost with it. */
+static bool
+lag_has_ended(const struct region_compare *c, const struct region_marks_input *in, unsigned link,
+              usec_t lag)
+{
+    return in->now >= c->due_at && in->clock > region_marks_after(c->lost_until, lag) &&
+           (link == 0 || in->link[link].status.gap >= c->gap);
+}
+
 bool
 region_compare_step(struct region_compare *c, struct region_marks *m,
                     const struct region_marks_input *in, unsigned link, struct store_ctx *ctx)
 {
     const struct pools *p = settings_pools(in->node->settings);
     struct region_link *l = &in->link[link];
+    usec_t lag = c->pass != REGION_PASS_NONE ? region_marks_lag(p, POOL_REGIONS_DELETES) : -1;
 
     if (c->pass == REGION_PASS_NONE && m->own.gap > m->checked[link]) {
         c->pass = REGION_PASS_DUE;
@@ -107,20 +111,21 @@ region_compare_step(struct region_compare *c, struct region_marks *m,
         bool has_writes = link != 0 && region_marks_lag(p, POOL_REGIONS_WRITES) >= 0;
 
         *c = (struct region_compare){ .pass = has_writes ? REGION_PASS_WRITES : REGION_PASS_LAG,
+                                      .due_at = in->now + (in->count > 2 ? lag + LATE : 0),
                                       .gap = m->own.gap,
                                       .lost_until = m->own.lost_until,
                                       .window = WINDOW_MAX / 8,
                                       .paced_bytes = l->listed_bytes,
                                       .count = c->count + 1 };
     }
-    if (c->pass == REGION_PASS_LAG) {
-        usec_t lag = region_marks_lag(p, POOL_REGIONS_DELETES);
-
-        c->pass = lag < 0                                         ? REGION_PASS_END
-                  : in->clock > version_after(c->lost_until, lag) ? REGION_PASS_DELETES
-                                                                  : REGION_PASS_LAG;
+    if (c->pass == REGION_PASS_LAG && lag < 0) {
+        c->pass = REGION_PASS_END;
+    } else if (c->pass == REGION_PASS_LAG && lag_has_ended(c, in, link, lag)) {
+        c->pass = region_backlog_has_missed(in, link) ? REGION_PASS_DELETES : REGION_PASS_END;
+        c->lag_ended = in->clock;
     }
-    if (c->pass == REGION_PASS_END && l->jobs[REGION_JOB_LISTED] == 0) {
+    if (c->pass == REGION_PASS_END && l->jobs[REGION_JOB_LISTED] == 0 &&
+        region_link_oldest_delete(l) >= c->lag_ended) {
         m->checked[link] = c->gap;
         c->pass = REGION_PASS_NONE;
     }

@@ -2,8 +2,9 @@
  * region_compare.h - lists this node's records to one region after a gap.
  *
  * It lists copies too, because they can outlive their primary's record. The pools with writes come
- * first. Those with deletes wait for their lag, so that the values that were filled meanwhile go
- * too. They are also listed to the own region, which may have lost deletes that it was to repeat.
+ * first. It then waits for the lag of those with deletes, so that all deletes from before the gap
+ * are repeated and passed on. Only a region that has missed deletes lists those pools as well
+ * (region_backlog.h). It lists them to itself if it has lost deletes that it was to repeat.
  *
  * A comparison yields to clients: it keeps to resync_rate, and halves its window while the region's
  * answers come late. Private to node/region/. Tested in t/sim/regions.c.
@@ -23,8 +24,9 @@ enum region_pass {
 /* Zeroed: none is due. */
 struct region_compare {
     enum region_pass pass;
-    usec_t due_at;
+    usec_t due_at;            /* of its start; from then on: of the deletes that it passes on */
     uint64_t gap, lost_until; /* at its start */
+    uint64_t lag_ended;       /* the clock then */
     uint64_t cursor;
     unsigned window;  /* of records that await their answers */
     usec_t window_at; /* of the status that has last changed it */

@@ -1,22 +1,19 @@
 #include "node/region/region_link.h"
 #include "base/num.h"
-#include "encoding/sanitize.h"
+#include "node/region/region_link_status.h"
 #include "proto/region_codec.h"
 #include "store/store_replication.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define JOBS_MAX      16384u     /* changes in transit, and as many checks */
+#define JOBS_MAX      16384u     /* changes in transit, and as many deletes and checks */
 #define WINDOW_BYTES  (8u << 20) /* 80 MB/s at a round trip of 100 ms */
 #define COMMAND_BYTES 256u
-#define STATUS_EVERY  (200 * USEC_PER_MSEC)
 #define RETRY_AFTER   (200 * USEC_PER_MSEC)
 #define DIAL_AFTER    USEC_PER_SEC /* unless the connection has just worked */
 #define SILENCE_MAX   (5 * USEC_PER_SEC)
 #define WALK_AFTER    (15 * USEC_PER_SEC)
-#define AWAY_AFTER    (2 * USEC_PER_SEC)
 
 struct region_job {
     struct region_job *next;
@@ -108,11 +105,31 @@ static uint64_t
 job_as_of(const struct region_link *l, const struct region_job *j, struct slice key)
 {
     const struct pool *pool = regions_pool_of(settings_pools(l->context->node->settings), key);
-    bool is_prefix = j->entry.step == REGION_STEP_PREFIX;
-    uint64_t mark = j->kind == REGION_JOB_CHECK || is_prefix ? j->entry.stamp : l->context->mark;
+    bool is_delete = j->kind == REGION_JOB_DELETE;
+    uint64_t mark = j->kind == REGION_JOB_CHECK || is_delete ? j->entry.stamp : l->context->mark;
 
     return store_version_of_time(store_time_of(mark) - REGION_MARK_MARGIN -
-                                 (pool != NULL && !is_prefix ? pool->lag : 0));
+                                 (pool != NULL && !is_delete ? pool->lag : 0));
+}
+
+static uint32_t
+job_options(const struct region_link *l, const struct region_job *j, struct slice key)
+{
+    const struct node *n = l->context->node;
+    const struct pool *pool = regions_pool_of(settings_pools(n->settings), key);
+
+    if (j->kind == REGION_JOB_STATUS) {
+        return REGION_OPTION_IDENTITY;
+    }
+    if (j->kind == REGION_JOB_DELETE) {
+        bool is_skewed =
+            j->entry.version != 0 && (l->is_skewed || j->entry.stamp <= l->skewed_until);
+
+        return (j->entry.options & REGION_OPTION_FLUSH) | (is_skewed ? REGION_OPTION_SKEWED : 0);
+    }
+    bool judges = j->entry.step == REGION_STEP_JUDGE && pool != NULL && !region_link_is_own(l);
+
+    return judges && !regions_take_flushes(n, pool) ? REGION_OPTION_NO_FLUSHES : 0;
 }
 
 /* r: the record of a STORE or a KEEP, or else NULL. */
@@ -122,12 +139,14 @@ job_ask(struct region_link *l, struct region_job *j, const struct record *r)
     const struct region_entry *e = &j->entry;
     struct region_link_side *side = &l->side[steps[e->step].side];
     struct record record = r != NULL ? *r : (struct record){ .touches = e->touches };
-    bool has_as_of = r != NULL || e->step == REGION_STEP_JUDGE || e->step == REGION_STEP_PREFIX;
+    bool has_as_of = r != NULL || e->step == REGION_STEP_JUDGE || e->step == REGION_STEP_PREFIX ||
+                     e->step == REGION_STEP_DELETE;
     size_t before = side->conn.out.len;
 
     record.key = slice_of(j->key, e->key_len);
     if (r == NULL && e->step != REGION_STEP_READ) {
         record.version = e->version + (e->step == REGION_STEP_DROP);
+        record.client_flags = job_options(l, j, record.key);
     }
     /* Values may have grown since they were queued, and fill the buffer. */
     if (side->conn.state != REGION_CONN_OPEN || side->conn.out.len > 2 * WINDOW_BYTES ||
@@ -144,103 +163,11 @@ job_ask(struct region_link *l, struct region_job *j, const struct record *r)
     jobs_add(&side->asked, j);
 }
 
-/* -- the status -------------------------------------------------------------------------------- */
-
-static PRINTF(3, 4) void trouble_note(struct region_link *l, enum region_state what,
-                                      const char *format, ...)
-{
-    char text[REGIONS_REASON_MAX];
-    va_list args;
-
-    va_start(args, format);
-    (void)vsnprintf(text, sizeof text, format, args);
-    va_end(args);
-    (void)sanitize_ascii(slice_of(text, strlen(text)), l->reason, sizeof l->reason);
-    l->trouble = what;
-    l->is_accepted &= what != REGION_REFUSED;
-}
-
-/* Returns how far a clock that was read since the question is off; 0 if it is within the limit. */
-static usec_t
-clock_offset(const struct region_link *l, uint64_t clock)
-{
-    usec_t limit = l->context->node->settings->cluster.max_clock_ahead;
-    usec_t ahead = store_time_of(clock) - store_time_of(l->context->clock);
-    usec_t behind = store_time_of(l->asked_clock) - store_time_of(clock);
-
-    return limit == 0 ? 0 : ahead > limit ? ahead : behind > limit ? -behind : 0;
-}
-
-static void
-status_accept(struct region_link *l, const struct region_status *s)
-{
-    usec_t now = l->context->now;
-    uint64_t ahead = s->clock > l->asked_clock ? s->clock - l->asked_clock : 0;
-
-    l->status = *s;
-    l->was_away = l->trouble != REGION_UNKNOWN && now - l->status_at > AWAY_AFTER;
-    l->is_accepted = l->has_news = true;
-    l->trouble = REGION_UNKNOWN;
-    l->status_at = now;
-    l->received_until = s->sent > ahead ? s->sent - ahead : l->received_until;
-    l->clock_behind =
-        store_time_of(l->asked_clock) - store_time_of(num_min_u64(s->clock, l->asked_clock));
-    l->round_trip = now - l->asked_at;
-    if (l->round_trip_min == 0 || l->round_trip < l->round_trip_min) {
-        l->round_trip_min = l->round_trip;
-    }
-}
-
-static void
-status_take(struct region_link *l, const struct region_status *s)
-{
-    usec_t off = clock_offset(
-        l, num_max_u64(num_max_u64(s->clock, s->mark), num_max_u64(s->gap, s->lost_until)));
-
-    if (s->name[0] == '\0' || (!s->knows_sender && strcmp(s->name, l->region.name) == 0)) {
-        l->unlisted_until = l->asked_clock;
-    }
-    if (s->name[0] == '\0') {
-        trouble_note(l, REGION_REFUSED, "a node there lacks the setting regions");
-    } else if (strcmp(s->name, l->context->name) == 0) {
-        trouble_note(l, REGION_REFUSED, "two regions have the name %s, or this is its own address",
-                     s->name);
-    } else if (strcmp(s->name, l->region.name) != 0) {
-        trouble_note(l, REGION_REFUSED, "the address leads to region %s", s->name);
-    } else if (!s->knows_sender) {
-        trouble_note(l, REGION_REFUSED,
-                     "its setting regions lacks %s, or its gateway has a key_prefix",
-                     l->context->name);
-    } else if (off != 0) {
-        trouble_note(l, REGION_REFUSED, "its clock is %lld s %s; check NTP",
-                     (long long)((off > 0 ? off : -off) / USEC_PER_SEC),
-                     off > 0 ? "ahead" : "behind");
-    } else {
-        status_accept(l, s);
-    }
-}
-
-static void
-status_reply(struct region_link *l, enum region_reply_kind kind, const struct region_reply *r)
-{
-    l->ask_at = l->context->now + STATUS_EVERY;
-    if (kind == REGION_REPLY_STATUS) {
-        status_take(l, &r->status);
-    } else if (slice_is(r->line, "ERROR")) {
-        trouble_note(l, REGION_REFUSED, "the server is no Magpie of release 0.5.0 or later");
-    } else {
-        bool passes = slice_starts(r->line, SLICE("SERVER_ERROR"));
-
-        trouble_note(l, passes ? REGION_UNREACHABLE : REGION_REFUSED, "%.*s", (int)r->line.len,
-                     r->line.ptr);
-        l->ask_at += passes ? 0 : DIAL_AFTER; /* the server logs refusals */
-    }
-}
-
 static void
 status_ask(struct region_link *l)
 {
     struct region_entry e = { .step = REGION_STEP_STATUS,
+                              .version = l->context->cluster,
                               .key_len = (uint8_t)strlen(l->context->name) };
     struct region_job *j = job_new(l, REGION_JOB_STATUS, &e, l->context->name);
 
@@ -260,14 +187,22 @@ error_refuses_value(struct slice line)
            slice_is(line, reply_text(RPL_NO_MEMORY_READ));
 }
 
+/* A comparison deletes the keys one by one instead. */
+static void
+walk_give_up(struct region_link *l, struct region_job *j)
+{
+    l->has_lost = true;
+    l->dropped = region_entry_is_delete(&j->entry) ? l->context->clock : l->dropped;
+    job_end(l, j);
+}
+
 static void
 job_take_error(struct region_link *l, struct region_job *j, struct slice line)
 {
     enum region_step step = j->entry.step;
 
     if (step == REGION_STEP_WALK) {
-        l->has_lost = true; /* a comparison deletes the keys one by one */
-        job_end(l, j);
+        walk_give_up(l, j);
         /* Each of the next ones would take seconds to fail, and hold up the repeated deletes. */
         l->walk_at = l->context->now + WALK_AFTER;
         l->side[REGION_THERE].conn.state = REGION_CONN_FAILED;
@@ -302,7 +237,7 @@ job_take_reply(struct region_link *l, struct region_job *j, enum region_reply_ki
     bool reads = j->entry.step == REGION_STEP_READ, judges = j->entry.step == REGION_STEP_JUDGE;
 
     if (j->kind == REGION_JOB_STATUS) {
-        status_reply(l, kind, r);
+        region_link_status_take(l, kind, r);
         job_end(l, j);
     } else if (kind == REGION_REPLY_RECORD && (reads || judges)) {
         job_take_record(l, j, &r->record);
@@ -389,9 +324,10 @@ side_close(struct region_link *l, struct region_link_side *side)
     buf_free(&side->conn.in);
     buf_free(&side->conn.out);
     *side = (struct region_link_side){ .conn.state = REGION_CONN_CLOSED };
-    side->dial_at = now + (now - l->status_at < AWAY_AFTER ? RETRY_AFTER : DIAL_AFTER);
+    side->dial_at = now + (now - l->status_at < REGION_LINK_AWAY ? RETRY_AFTER : DIAL_AFTER);
     if (side == &l->side[REGION_THERE]) {
-        l->is_accepted = false; /* the address may lead elsewhere next time */
+        l->is_accepted = l->is_skewed = l->redials =
+            false; /* the address may lead elsewhere next time */
         l->round_trip_min = 0;
     }
 }
@@ -400,7 +336,7 @@ static void
 side_fail(struct region_link *l, struct region_link_side *side, bool is_refusal, const char *why)
 {
     if (side == &l->side[REGION_THERE] && !region_link_is_own(l)) {
-        trouble_note(l, is_refusal ? REGION_REFUSED : REGION_UNREACHABLE, "%s", why);
+        region_link_status_fail(l, is_refusal ? REGION_REFUSED : REGION_UNREACHABLE, "%s", why);
     }
     side_close(l, side);
 }
@@ -430,7 +366,10 @@ side_step(struct region_link *l, struct region_link_side *side)
         side_fail(l, side, c->is_refusal, c->reason);
     } else if (is_remote && now - side->moved_at > SILENCE_MAX) {
         side_fail(l, side, false, "no answer for 5 s");
+    } else if (is_remote && l->redials) {
+        side_close(l, side);
     } else if (c->state == REGION_CONN_CLOSED && now >= side->dial_at) {
+        side->dial_at = now;
         c->state = REGION_CONN_WANTED;
         c->number = ++l->context->conn_numbers;
         c->address = is_remote ? l->region.address : "";
@@ -438,32 +377,44 @@ side_step(struct region_link *l, struct region_link_side *side)
     side->unread = c->in.len;
 }
 
+static void
+queues_fini(struct region_link *l)
+{
+    region_queue_fini(&l->deletes);
+    region_queue_fini(&l->changes);
+    region_queue_fini(&l->checks);
+}
+
 void
 region_link_receive(struct region_link *l)
 {
     side_step(l, &l->side[REGION_THERE]);
     side_step(l, &l->side[REGION_HERE]);
-    if (l->is_full && region_link_is_up(l) && region_link_queued(l) == 0) {
+    if (l->is_full && region_link_is_up(l) && region_link_queued(l) == l->jobs[REGION_JOB_DELETE]) {
         /* Not earlier, or a dead region would make the others compare all the time. */
         l->is_full = false;
         l->has_lost = true;
-        region_queue_fini(&l->changes);
-        region_queue_fini(&l->checks);
+        queues_fini(l);
     }
+}
+
+static bool
+sides_are_open(const struct region_link *l)
+{
+    return l->side[REGION_HERE].conn.state == REGION_CONN_OPEN &&
+           l->side[REGION_THERE].conn.state == REGION_CONN_OPEN;
 }
 
 bool
 region_link_is_up(const struct region_link *l)
 {
-    return (l->is_accepted || region_link_is_own(l)) &&
-           l->side[REGION_HERE].conn.state == REGION_CONN_OPEN &&
-           l->side[REGION_THERE].conn.state == REGION_CONN_OPEN;
+    return (l->is_accepted || region_link_is_own(l)) && sides_are_open(l);
 }
 
 bool
 region_link_is_away(const struct region_link *l)
 {
-    return !region_link_is_up(l) && l->context->now - l->status_at > AWAY_AFTER;
+    return !region_link_is_up(l) && l->context->now - l->status_at > REGION_LINK_AWAY;
 }
 
 /* Returns NULL if the queue is empty, or has to wait. */
@@ -480,6 +431,26 @@ queue_take(struct region_link *l, struct region_queue *q, enum region_job_kind k
     return j;
 }
 
+/* Returns NULL if no job may go now. */
+static struct region_job *
+job_next(struct region_link *l)
+{
+    bool is_up = region_link_is_up(l);
+
+    if (l->asked_bytes >= WINDOW_BYTES || !(is_up || (l->is_skewed && sides_are_open(l)))) {
+        return NULL;
+    }
+    struct region_job *j = jobs_take(&l->ready_deletes);
+
+    j = j != NULL ? j : queue_take(l, &l->deletes, REGION_JOB_DELETE);
+    if (j != NULL || !is_up) {
+        return j;
+    }
+    j = queue_take(l, &l->changes, REGION_JOB_CHANGE);
+    j = j != NULL ? j : jobs_take(&l->ready);
+    return j != NULL ? j : queue_take(l, &l->checks, REGION_JOB_CHECK);
+}
+
 void
 region_link_send(struct region_link *l)
 {
@@ -490,20 +461,13 @@ region_link_send(struct region_link *l)
         status_ask(l);
     }
     while (l->context->now >= l->retry_at && (j = jobs_take(&l->failed)) != NULL) {
-        jobs_add(&l->ready, j);
+        jobs_add(j->kind == REGION_JOB_DELETE ? &l->ready_deletes : &l->ready, j);
     }
-    while (region_link_is_up(l) && l->asked_bytes < WINDOW_BYTES) {
-        j = queue_take(l, &l->changes, REGION_JOB_CHANGE);
-        j = j != NULL ? j : jobs_take(&l->ready);
-        j = j != NULL ? j : queue_take(l, &l->checks, REGION_JOB_CHECK);
-        if (j == NULL) {
-            return;
-        }
+    while ((j = job_next(l)) != NULL) {
         if (j->entry.step == REGION_STEP_PREFIX && j->entry.stamp < l->unlisted_until) {
             job_end(l, j);
         } else if (j->entry.step == REGION_STEP_WALK && l->context->now < l->walk_at) {
-            l->has_lost = true;
-            job_end(l, j);
+            walk_give_up(l, j);
         } else {
             job_ask(l, j, NULL);
         }
@@ -512,13 +476,44 @@ region_link_send(struct region_link *l)
 
 /* -- queues ------------------------------------------------------------------------------------ */
 
+/* Returns true if a queued entry of the key now stands for this one too. It keeps its stamp. */
+static bool
+entry_merge(struct region_queue *q, const struct region_entry *e, const char *key)
+{
+    bool is_of_key = e->step != REGION_STEP_PREFIX && e->step != REGION_STEP_WALK;
+    struct region_entry have;
+
+    if (!is_of_key || e->step == REGION_STEP_JUDGE ||
+        !region_queue_find(q, slice_of(key, e->key_len), &have) || have.step != e->step) {
+        return false;
+    }
+    struct region_entry merged = e->version >= have.version ? *e : have;
+
+    merged.stamp = have.stamp;
+    merged.origin = e->origin != 0 ? e->origin : have.origin;
+    region_queue_replace(q, &merged, key);
+    return true;
+}
+
 void
 region_link_queue(struct region_link *l, const struct region_entry *e, const char *key,
                   size_t limit)
 {
-    l->is_full = l->is_full ||
-                 region_queue_bytes(&l->changes) + region_queue_bytes(&l->checks) > limit ||
-                 !region_queue_put(e->step == REGION_STEP_JUDGE ? &l->checks : &l->changes, e, key);
+    bool removes = region_entry_removes(e);
+    struct region_queue *q = removes                        ? &l->deletes
+                             : e->step == REGION_STEP_JUDGE ? &l->checks
+                                                            : &l->changes;
+    size_t bytes = removes ? region_queue_bytes(q)
+                           : region_queue_bytes(&l->changes) + region_queue_bytes(&l->checks);
+    bool is_queued = (removes || !l->is_full) &&
+                     (entry_merge(q, e, key) || (bytes <= limit && region_queue_put(q, e, key)));
+
+    l->is_full |= !is_queued;
+    if (region_entry_is_delete(e)) {
+        l->deletes_until = num_max_u64(l->deletes_until, e->stamp);
+        l->sole_until = e->options & REGION_ENTRY_SOLE ? l->deletes_until : l->sole_until;
+        l->dropped = is_queued ? l->dropped : l->context->clock;
+    }
 }
 
 bool
@@ -535,27 +530,46 @@ region_link_list(struct region_link *l, const struct region_entry *e, const char
 uint64_t
 region_link_queued(const struct region_link *l)
 {
-    return l->changes.count + l->checks.count + l->jobs[REGION_JOB_CHANGE] +
-           l->jobs[REGION_JOB_CHECK];
+    return l->deletes.count + l->changes.count + l->checks.count + l->jobs[REGION_JOB_DELETE] +
+           l->jobs[REGION_JOB_CHANGE] + l->jobs[REGION_JOB_CHECK];
+}
+
+/* Returns the lowest stamp of the kinds up to that one. */
+static uint64_t
+oldest_of(const struct region_link *l, enum region_job_kind last)
+{
+    const struct region_queue *queues[] = { [REGION_JOB_DELETE] = &l->deletes,
+                                            [REGION_JOB_CHANGE] = &l->changes,
+                                            [REGION_JOB_CHECK] = &l->checks };
+    const struct region_jobs *lists[] = { &l->ready_deletes, &l->ready, &l->failed,
+                                          &l->side[REGION_HERE].asked,
+                                          &l->side[REGION_THERE].asked };
+    uint64_t oldest = UINT64_MAX;
+    struct region_entry first;
+
+    for (unsigned kind = 0; kind <= last; kind++) {
+        if (region_queue_first(queues[kind], &first) != NULL) {
+            oldest = num_min_u64(oldest, first.stamp);
+        }
+    }
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        for (const struct region_job *j = lists[i]->first; j != NULL; j = j->next) {
+            oldest = j->kind <= last ? num_min_u64(oldest, j->entry.stamp) : oldest;
+        }
+    }
+    return oldest;
 }
 
 uint64_t
 region_link_oldest(const struct region_link *l)
 {
-    const struct region_jobs *lists[] = { &l->ready, &l->failed, &l->side[REGION_HERE].asked,
-                                          &l->side[REGION_THERE].asked };
-    struct region_entry change = { .stamp = UINT64_MAX }, check = change;
+    return oldest_of(l, REGION_JOB_CHECK);
+}
 
-    (void)region_queue_first(&l->changes, &change);
-    (void)region_queue_first(&l->checks, &check);
-    uint64_t oldest = num_min_u64(change.stamp, check.stamp);
-
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
-        for (const struct region_job *j = lists[i]->first; j != NULL; j = j->next) {
-            oldest = j->kind <= REGION_JOB_CHECK ? num_min_u64(oldest, j->entry.stamp) : oldest;
-        }
-    }
-    return oldest;
+uint64_t
+region_link_oldest_delete(const struct region_link *l)
+{
+    return oldest_of(l, REGION_JOB_DELETE);
 }
 
 void
@@ -575,13 +589,22 @@ region_link_redirect(struct region_link *l, const char *address)
 }
 
 void
-region_link_fini(struct region_link *l)
+region_link_close(struct region_link *l)
 {
     side_close(l, &l->side[REGION_HERE]);
     side_close(l, &l->side[REGION_THERE]);
-    for (struct region_job *j; (j = jobs_take(&l->ready)) || (j = jobs_take(&l->failed));) {
-        free(j);
+}
+
+void
+region_link_fini(struct region_link *l)
+{
+    struct region_jobs *lists[] = { &l->ready_deletes, &l->ready, &l->failed };
+
+    region_link_close(l);
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        for (struct region_job *j; (j = jobs_take(lists[i])) != NULL;) {
+            free(j);
+        }
     }
-    region_queue_fini(&l->changes);
-    region_queue_fini(&l->checks);
+    queues_fini(l);
 }

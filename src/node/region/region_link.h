@@ -6,18 +6,23 @@
  * be repeated and reordered, so a job that fails just begins again. The link of the own region has
  * both connections to its node.
  *
+ * Deletes have a queue of their own, so they go first, and writes cannot crowd them out. They also
+ * go while the clocks differ. A queue keeps a key once. region_link_status.h decides what may go.
+ *
  * Private to node/region/. Tested in t/sim/regions.c and t/fuzz/regions.c.
  */
 #pragma once
 #include "node/region/region_conn.h"
 #include "settings/region_list.h"
 
+#define REGION_LINK_AWAY   (2 * USEC_PER_SEC) /* longer than a new connection takes */
 /* From the version of a change until it is queued. An as_of is a mark less this. */
 #define REGION_MARK_MARGIN (2 * USEC_PER_SEC)
 
 enum region_side { REGION_HERE, REGION_THERE, REGION_SIDES };
 
 enum region_job_kind {
+    REGION_JOB_DELETE, /* of keys in any pool */
     REGION_JOB_CHANGE,
     REGION_JOB_CHECK,  /* of a record that has just arrived; it is not sent on */
     REGION_JOB_LISTED, /* by a comparison */
@@ -36,6 +41,7 @@ struct region_link_context {
     usec_t now;
     uint64_t clock; /* now, as a version */
     uint64_t mark;
+    uint32_t cluster; /* the identity of the own one; 0: unknown */
     uint64_t conn_numbers;
 };
 
@@ -45,31 +51,39 @@ struct region_link_side {
     size_t unread;   /* bytes of input that the last step has left */
     uint64_t skip;   /* bytes of input to discard */
     usec_t moved_at; /* when bytes last moved, or none were due */
-    usec_t dial_at;
+    usec_t dial_at;  /* of the next attempt; unless it is closed: of the last one */
 };
 
 struct region_link {
     struct region_list_entry region;
     struct region_link_context *context;
     struct region_link_side side[REGION_SIDES];
-    struct region_queue changes, checks;
-    struct region_jobs ready, failed;
+    struct region_queue deletes, changes, checks;
+    struct region_jobs ready_deletes, ready, failed;
     unsigned jobs[REGION_JOB_KINDS];
     size_t asked_bytes; /* about those of the commands that await replies */
     usec_t retry_at;
     usec_t walk_at; /* a deletion by prefix has failed, so comparisons replace them until then */
     bool is_full;   /* it drops changes until it has sent all earlier ones */
     bool has_lost;  /* the agent is to declare a gap, and clears it */
+    /* As region_backlog.h says. The first two are stamps of deletes that were queued. */
+    uint64_t deletes_until, sole_until, dropped, reached;
     uint64_t sent_bytes, received_bytes;
     uint64_t listed_bytes; /* of the commands for comparisons, on either side */
 
     struct region_status status; /* the last that was accepted */
     bool is_accepted;            /* commands may go there */
+    bool is_skewed;              /* only deletes may, because the clocks differ */
+    bool redials;                /* the connection is to be replaced */
     bool has_news;               /* a status has come; the agent clears it */
     bool was_away;               /* before that status */
     usec_t status_at, ask_at, asked_at;
     uint64_t asked_clock;
     uint64_t unlisted_until; /* the region has not listed this one then, and gets no older flush */
+    uint64_t skewed_until;   /* the versions of earlier changes may mean nothing there */
+    uint32_t cluster;        /* the identity in the last status that was accepted */
+    bool has_other_cluster;  /* that has changed; the agent clears it */
+    usec_t rival_since;      /* another cluster has asked under that name since then; 0: none */
     uint64_t received_until; /* status.sent, but not ahead by this node's clock; 0: unknown */
     usec_t round_trip, round_trip_min;
     usec_t clock_behind;       /* the region's clock, by that status; 0: it is not */
@@ -84,7 +98,9 @@ void region_link_fini(struct region_link *l);
 
 /* Connects again if the address is another one. */
 void region_link_redirect(struct region_link *l, const char *address);
-/* Queues a change or a check, unless the queues would exceed so many bytes. */
+/* Closes both connections, so that the struct may be moved. */
+void region_link_close(struct region_link *l);
+/* Queues a delete, a change or a check, unless its queue would exceed so many bytes. */
 void region_link_queue(struct region_link *l, const struct region_entry *e, const char *key,
                        size_t limit);
 /* Asks the region about a record of this node. Returns false if out of memory. */
@@ -98,10 +114,12 @@ void region_link_send(struct region_link *l);
 bool region_link_is_up(const struct region_link *l);
 /* True if it has been down for longer than a new connection takes. */
 bool region_link_is_away(const struct region_link *l);
-/* Returns the changes and checks that are not acknowledged. */
+/* Returns the deletes, changes and checks that are not acknowledged. */
 uint64_t region_link_queued(const struct region_link *l);
 /* Returns the lowest stamp of those, or UINT64_MAX. */
 uint64_t region_link_oldest(const struct region_link *l);
+/* The same for the deletes alone. */
+uint64_t region_link_oldest_delete(const struct region_link *l);
 
 static inline bool
 region_link_is_own(const struct region_link *l)

@@ -9,6 +9,8 @@
 #include <assert.h>
 #include <stdio.h>
 
+#define REPEATS_FACTOR 4u
+
 /* 0 stands for an unknown version. */
 static uint64_t
 lowest_known(uint64_t a, uint64_t b)
@@ -20,6 +22,15 @@ void
 region_marks_owe(struct region_marks *m, enum region_debt debt)
 {
     m->debt = debt > m->debt ? debt : m->debt;
+}
+
+/* The own region's queue takes the repeats, which pile up for a whole lag in any case. */
+size_t
+region_marks_queue_limit(const struct region_marks_input *in, unsigned link)
+{
+    size_t limit = regions_queue_limit(in->node);
+
+    return link == 0 ? REPEATS_FACTOR * limit : limit / (in->count - 1);
 }
 
 /* -- the members ------------------------------------------------------------------------------- */
@@ -38,9 +49,24 @@ member_has_closed(const struct region_marks *m, const struct regions_member *mem
     return member->report.is_closed && member->report.digest == m->own.digest;
 }
 
-static void
-member_follow_locked(struct region_marks *m, struct buf *table, const struct view_node *n)
+static bool
+view_has_old_member(const struct view *v)
 {
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        bool is_old = member_level(&n->info) != 0 && !member_can(&n->info, CAN_QUEUE_DELETES);
+
+        if (is_old && node_counts(n) && n->state < MEMBER_DEAD) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void
+member_follow_locked(struct region_marks *m, const struct region_marks_input *in,
+                     const struct view_node *n)
+{
+    struct buf *table = &in->node->regions->members;
     struct regions_member *at = (struct regions_member *)(void *)table->ptr;
     struct regions_member now = { n->info.id, n->info.nonce, n->state >= MEMBER_DEAD, true, { 0 } };
     size_t left = table->len / sizeof *at;
@@ -59,6 +85,9 @@ member_follow_locked(struct region_marks *m, struct buf *table, const struct vie
         /* The same run has been behind a partition, and may have had other gaps there. */
         region_marks_owe(m,
                          at->is_out && at->run != now.run ? REGION_OWES_RETURN : REGION_OWES_LOSS);
+    }
+    if (!at->is_out && (at->run != now.run || now.is_out)) {
+        region_backlog_member_ended(m, in, &at->report);
     }
     if (at->run == now.run && (now.is_out || !at->is_out)) {
         now.report = at->report;
@@ -95,10 +124,11 @@ members_sum(struct region_marks *m, const struct region_marks_input *in)
     memset(sum.checked, 0xff, sizeof sum.checked);
     m->live = 0;
     m->lacking = 0;
+    region_backlog_begin(in, view_has_old_member(v));
     spin_lock(&shared->lock);
     for (uint16_t i = 0; i < v->count; i++) {
         if (i != v->self && node_counts(&v->node[i])) {
-            member_follow_locked(m, &shared->members, &v->node[i]);
+            member_follow_locked(m, in, &v->node[i]);
         }
     }
     struct regions_member *table = (struct regions_member *)(void *)shared->members.ptr;
@@ -115,8 +145,11 @@ members_sum(struct region_marks *m, const struct region_marks_input *in)
             m->live++;
             m->lacking = member->report.digest != sum.digest ? member->id : m->lacking;
             report_add(&sum, &member->report, in->count);
-        } else if (!member->is_out && !member_has_closed(m, member)) {
-            region_marks_owe(m, REGION_OWES_LOSS);
+            region_backlog_member_runs(in, &member->report);
+        } else if (!member->is_out) {
+            region_marks_owe(m,
+                             member_has_closed(m, member) ? REGION_OWES_NOTHING : REGION_OWES_LOSS);
+            region_backlog_member_ended(m, in, &member->report);
         }
         if (member->is_known) {
             member->is_known = false;
@@ -225,7 +258,8 @@ static void
 progress_sum(struct region_marks *m, const struct region_marks_input *in, struct region_report sum)
 {
     for (unsigned i = 0; i < in->count; i++) {
-        bool holds = m->debt != REGION_OWES_NOTHING || in->link[i].is_full || (m->unheard >> i & 1);
+        bool holds = m->debt != REGION_OWES_NOTHING || in->link[i].is_full ||
+                     ((m->unheard | in->backlog->is_torn) >> i & 1) || !in->backlog->is_judged;
 
         m->own.sent[i] = num_min_u64(in->clock - 1, region_link_oldest(&in->link[i]));
         m->own.sent[i] = holds ? num_min_u64(m->own.sent[i], m->all.sent[i]) : m->own.sent[i];
@@ -270,7 +304,9 @@ region_marks_are_level(const struct region_marks *m, const struct region_marks_i
 {
     uint64_t checked = num_min_u64(m->checked[0], m->checked[link]);
 
-    return m->own.gap != 0 && m->debt == REGION_OWES_NOTHING && region_marks_agree(in, link) &&
+    bool owes = m->debt != REGION_OWES_NOTHING || (in->backlog->is_torn >> link & 1);
+
+    return m->own.gap != 0 && !owes && region_marks_agree(in, link) &&
            m->own.gap <= num_min_u64(checked, in->link[link].status.checked);
 }
 
@@ -334,6 +370,7 @@ region_marks_step(struct region_marks *m, const struct region_marks_input *in)
     }
     bool is_quiet = m->has_begun && m->lacking == 0 && others.is_quiet && m->own.is_quiet;
 
+    region_backlog_end(m, in, is_quiet);
     if (is_quiet && m->debt != REGION_OWES_NOTHING) {
         gap_declare(m, in);
     }
@@ -356,6 +393,10 @@ region_marks_status(const struct region_marks *m, const struct region_marks_inpu
                                .lost_until = m->own.lost_until,
                                .mark = m->all.mark };
 
+    if (!in->backlog->has_old_member) {
+        s.wall = 1; /* regions_status() reads the clock */
+        s.cluster = in->link[0].context->cluster;
+    }
     /* A member that is away will compare with the mark that it had. */
     s.hold = num_min_u64(m->all.mark != 0 ? m->all.mark : m->own.since,
                          store_none_away_until(in->node->store));

@@ -5,13 +5,14 @@
  * (types/region.h). Five invariants hold:
  *
  * 1. `sent` never passes a change that a region lacks, unless a gap covers it. So a node that owes
- *    a gap holds `sent` until it has declared it. It owes one for a full queue, for other regions
- * or pools, and for a member that ends or returns without having closed. It waits until the cluster
- *    is quiet, because only then the primaries know all that is left of the lost changes.
- * 2. After a gap in any region, each node compares all its records with every region
+ *    a gap holds `sent` until it has declared it. It owes one for a full queue, for other regions,
+ *    clusters or pools, and for a member that ends or returns without having closed. It waits until
+ *    the cluster is quiet, because only then the primaries know all that is left of lost changes.
+ * 2. After a gap in any region, each node compares its records with every region
  *    (region_compare.h): a third one may be the only one that has seen a lost change. A record that
  *    arrives from before a gap is checked likewise, because its sender may not have compared yet.
- *    After a change of the members, a node trusts only what all members had finished.
+ *    After a change of the members, a node trusts only what all members had finished. The pools
+ *    with regions=deletes are left out unless the node's region has missed some (region_backlog.h).
  * 3. A node's mark advances only while it is in sync with all regions. Until then it falls to the
  *    lowest mark anywhere, but never below it. All regions remember their removals since then, and
  *    only those cast doubt on a record.
@@ -26,7 +27,8 @@
  */
 #pragma once
 #include "base/num.h"
-#include "node/region/region_link.h"
+#include "node/region/region_backlog.h"
+#include "store/store_replication.h"
 
 struct view;
 
@@ -57,6 +59,7 @@ struct region_marks_input {
     struct node *node;
     const struct view *view;
     struct region_link *link; /* the own region first */
+    struct region_backlog *backlog;
     unsigned count;
     uint64_t names, pools; /* digests */
     uint64_t clock;        /* all earlier changes are in the queues of the links */
@@ -77,6 +80,15 @@ bool region_marks_are_level(const struct region_marks *m, const struct region_ma
 /* Returns what this region tells the others. */
 struct region_status region_marks_status(const struct region_marks *m,
                                          const struct region_marks_input *in);
+
+/* Returns the bytes that each queue of a link may take. */
+size_t region_marks_queue_limit(const struct region_marks_input *in, unsigned link);
+
+static inline uint64_t
+region_marks_after(uint64_t version, usec_t time)
+{
+    return store_version_of_time(store_time_of(version) + time);
+}
 
 /* Returns the version up to which this node's records reflect the changes of all regions. */
 static inline uint64_t

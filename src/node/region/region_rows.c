@@ -7,6 +7,7 @@
 
 #define BLIP          (2 * USEC_PER_SEC) /* a failover or a restart of a gateway takes as long */
 #define BEHIND        (5 * USEC_PER_SEC)
+#define RIVAL_SHOWN   (6 * USEC_PER_SEC) /* a region that returns empty seems one for a moment */
 #define REPEATS_SHOWN (60 * USEC_PER_SEC)
 
 static enum region_state
@@ -34,6 +35,9 @@ state_of(const struct region_marks *m, const struct region_marks_input *in, unsi
                        l->status.names != in->names
                            ? "it lists other regions; each must list all others"
                            : "its pools differ in their prefixes, regions= or lag=");
+    }
+    if (in->backlog->is_torn >> link & 1) {
+        return row_say(row, REGION_REFUSED, "its address leads to two clusters");
     }
     if (m->lacking != 0 && !is_recent) {
         snprintf(row->reason, sizeof row->reason,
@@ -71,10 +75,17 @@ region_rows_make(const struct region_marks *m, const struct region_marks_input *
                                .sent_bytes = l->sent_bytes,
                                .received_bytes = l->received_bytes,
                                .sent = num_min_u64(m->all.sent[link], m->all.sent[0]),
-                               .checked = m->all.checked[link] };
+                               .checked = m->all.checked[link],
+                               .dropped = l->dropped,
+                               .cluster = l->cluster,
+                               .has_rival =
+                                   l->rival_since != 0 && in->now - l->rival_since > RIVAL_SHOWN };
 
     memcpy(row.name, l->region.name, sizeof row.name);
     row.state = link != 0 ? state_of(m, in, link, &row) : REGION_IN_SYNC;
+    if (row.has_rival && row.reason[0] == '\0') {
+        (void)row_say(&row, row.state, "a second cluster with that name is refused");
+    }
     if (row.state == REGION_COMPARING && m->debt == REGION_OWES_NOTHING) {
         row.percent = region_compare_percent(c, in->node);
     }

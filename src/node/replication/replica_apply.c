@@ -3,6 +3,7 @@
 #include "node/core/upload.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/record_drop.h"
+#include "node/replication/region_deletes.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
 #include "node/replication/resync/handoff.h"
@@ -438,6 +439,18 @@ record_is_untimely(struct worker *w, const struct peer_frame *write, const struc
     return r->version > limit && !clock_skew_admits(w, r, sent_ms, write == NULL);
 }
 
+/* Takes a record that is no state of its key. */
+static void
+note_take(struct worker *w, struct record *r, uint64_t limit)
+{
+    if (record_is_region_delete(r)) {
+        region_deletes_take(w, r);
+    } else {
+        r->version = r->version < limit ? r->version : limit;
+        record_drop_note_miss(w, r);
+    }
+}
+
 enum replica_apply_end
 replica_apply_records(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
                       struct slice body, enum arrival how, bool *ret_refused)
@@ -467,8 +480,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
             return REPLICA_APPLY_BAD;
         }
         if (record_is_miss(&r)) {
-            r.version = r.version < limit ? r.version : limit;
-            record_drop_note_miss(w, &r);
+            note_take(w, &r, limit);
             continue;
         }
         if (record_is_untimely(w, told ? f : NULL, &r, limit, page.now_ms)) {

@@ -9,6 +9,7 @@
 #include "node/replication/missed_writes.h"
 #include "node/replication/replica_wait.h"
 #include "node/replication/record_drop.h"
+#include "node/replication/region_deletes.h"
 #include "node/replication/request_dedup.h"
 #include "node/replication/resync/handoff.h"
 #include "node/replication/resync/stand_in.h"
@@ -245,8 +246,9 @@ send_to_replicas(struct exec_ctx *x, const struct store_txn *t, const struct sto
     uint16_t target[VIEW_REPLICAS_MAX];
     unsigned n = view_replicas(w->view, t->key, t->hash, target);
 
-    if (regions_travel(w->node) && x->acks.origin != EXEC_OF_REGION) {
-        regions_queue_change(w, record, x->acks.origin == EXEC_OF_MISS);
+    if (regions_travel(w->node) && x->acks.origin != EXEC_OF_REGION &&
+        regions_queue_change(w, record, x->acks.origin == EXEC_OF_MISS)) {
+        region_deletes_share(w, (struct region_entry){ .step = REGION_STEP_DELETE }, t->key, t->key);
     }
     r.request = x->request;
     r.known = is_touch;
@@ -445,7 +447,7 @@ miss_deletes(const struct exec_ctx *x, const struct store_txn *t, bool ends_key)
     /* An owner that has never been full has evicted no key that a replica may have kept. */
     bool may_have_evicted = store_has_been_full(w->node->store);
     /* A delete would outrank the writes of the other side, or of another region. */
-    bool may_lack_writes = w->view->minority || regions_carry_writes(w->node, t->key);
+    bool may_lack_writes = w->view->minority || regions_carry(w->node, t->key, POOL_REGIONS_WRITES);
 
     return is_owner && !may_lack_writes && (may_have_evicted || replica_needs_delete(w->view, t));
 }

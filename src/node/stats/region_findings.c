@@ -30,6 +30,9 @@ row_check(struct finding_list *l, const struct regions_row *row, usec_t clock)
         finding_list_add(l, FINDING_region_comparing, 100 - row->percent, "%s\t%u %%%s%s",
                          row->name, row->percent, row->reason[0] != '\0' ? ", " : "", row->reason);
     }
+    if (row->has_rival) {
+        finding_list_add(l, FINDING_region_rival, 0, "%s", row->name);
+    }
     if (row->is_full) {
         finding_list_add(l, FINDING_region_behind, UINT32_MAX,
                          "%s\tits queue is full, so a comparison will follow", row->name);
@@ -37,6 +40,20 @@ row_check(struct finding_list *l, const struct regions_row *row, usec_t clock)
         finding_list_add(l, FINDING_region_behind, (uint64_t)(lag / USEC_PER_SEC), "%s\t%s",
                          row->name, duration_of_seconds((double)lag / USEC_PER_SEC, time));
     }
+}
+
+/* True if a flush elsewhere ends this region's sessions, and no operator has asked for that. */
+static bool
+sessions_follow_flushes(const struct node *n)
+{
+    const struct pools *p = settings_pools(n->settings);
+    bool follow = false;
+
+    for (unsigned id = 0; p != NULL && id < p->id_count; id++) {
+        follow |=
+            p->pool[id].regions == POOL_REGIONS_WRITES && regions_take_flushes(n, &p->pool[id]);
+    }
+    return follow && n->settings->given[SETTING_region_flush] == SETTINGS_FROM_DEFAULT;
 }
 
 void
@@ -56,6 +73,7 @@ region_findings_add(struct finding_list *l, const struct worker *w)
                         is_set && declined_at != 0 && w->now - declined_at < DECLINED_SHOWN);
     finding_list_add_if(l, FINDING_regions_unset,
                         travels && !is_set && settings_holds_keys(n->settings));
+    finding_list_add_if(l, FINDING_foreign_flushes, count > 1 && sessions_follow_flushes(n));
     finding_list_add_if(l, FINDING_regions_unused, is_set && !travels);
     /* Other regions use neither a witness nor a tenant's gateway. */
     finding_list_add_if(l, FINDING_region_login_missing,

@@ -30,4 +30,11 @@ wal_upkeep_put_region_marks(struct node *n, usec_t now)
         wal_buffer_put_note(n->wal, n->worker_count, REMOVAL_NOTE_MARK_HASH, marks.mark);
     }
     wal_buffer_put_note(n->wal, n->worker_count, REMOVAL_NOTE_SINCE_HASH, marks.since);
+    for (enum store_region_fact fact = 0; fact < STORE_REGION_FACTS; fact++) {
+        struct removal_note note = store_raise_region_fact(n->store, fact, 0);
+
+        if (note.version != 0) {
+            wal_buffer_put_removal(n->wal, n->worker_count, &note);
+        }
+    }
 }

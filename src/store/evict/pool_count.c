@@ -514,6 +514,7 @@ store_set_pools(struct store *s, const struct pools *table)
     }
     b->table = table;
     atomic_store_explicit(&s->removals.pools, table, memory_order_release);
+    region_notes_set_pools(s, table);
     for (unsigned id = 0; id < POOLS_IDS; id++) {
         if (strcmp(name_of(old, id), name_of(table, id)) != 0) {
             pool_limits_forget_locked(s, id);

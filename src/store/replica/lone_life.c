@@ -78,6 +78,9 @@ store_step_lone_life(struct store_ctx *c, bool are_marked, unsigned budget)
         if (s->lone & STORE_LONE_YIELDS) {
             removals_clear(&s->removals);
         }
+        if ((s->lone & STORE_LONE_YIELDS) && s->regions.table != NULL) {
+            removals_clear(s->regions.table);
+        }
         s->lone &= ~(unsigned)(STORE_LONE_FORGETS | STORE_LONE_DROPS);
     }
     return !are_marked && (s->lone & STORE_LONE_FORGETS);

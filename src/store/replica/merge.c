@@ -221,6 +221,7 @@ txn_judge_import(const struct store_txn *t, struct store_record *r)
     if (r->import == STORE_IMPORT_REGION) {
         bool has_value = t->raw != NULL && !meta_is_deletion(item_meta(t->raw));
 
+        r->ignores = STORE_DOUBTS_OWN; /* those that matter are in the verdict */
         return verdict == RECORD_IN_DOUBT && !has_value ? STORE_PURGED : STORE_MERGED;
     }
     /* A client that has found no key must not get the value later, without its change. */

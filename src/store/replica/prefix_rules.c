@@ -81,6 +81,12 @@ prefix_rules_search(const struct prefix_rules *rules, struct slice key, uint64_t
 }
 
 bool
+prefix_rules_kill_plain(const struct prefix_rules *rules, struct slice key, uint64_t version)
+{
+    return killer_find(rules, key, version, false) != NULL;
+}
+
+bool
 prefix_rules_kill_stored(const struct prefix_rules *rules, struct slice key, uint64_t version)
 {
     return killer_find(rules, key, version, true) != NULL ||

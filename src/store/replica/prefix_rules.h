@@ -92,7 +92,9 @@ prefix_rules_kill(const struct prefix_rules *rules, struct slice key, uint64_t v
     return version <= atomic_load_explicit(&rules->newest, memory_order_relaxed) &&
            prefix_rules_search(rules, key, version);
 }
-/* The same for an item in the table, which no swept rule can kill. */
+/* The same without the scopes. */
+bool prefix_rules_kill_plain(const struct prefix_rules *rules, struct slice key, uint64_t version);
+/* As prefix_rules_kill(), for an item in the table, which no swept rule can kill. */
 bool prefix_rules_kill_stored(const struct prefix_rules *rules, struct slice key, uint64_t version);
 /* Counts an item that leaves the table, if a rule has killed it. Its bucket is locked. */
 void prefix_rules_count(const struct store_ctx *c, const struct item *it);

@@ -12,7 +12,6 @@
 #define FILTER_WORDS 64u
 #define KEY_BITS     5u  /* in one word */
 #define SCALE_MIN    24u /* 256 buckets */
-#define SCALE_MAX    95u /* the index of a word has 32 bits */
 
 #define EXACT          32u
 #define FILTER_FULL    1100u        /* set bits: 256 keys, and 0.5 % of other keys match */
@@ -63,7 +62,8 @@ bool
 removals_init(struct removals *r, uint64_t memory_bytes)
 {
     r->scale = SCALE_MIN;
-    while (r->scale < SCALE_MAX && scale_buckets(r->scale) < memory_bytes / BUCKET_MEMORY) {
+    while (r->scale < REMOVALS_SCALE_MAX &&
+           scale_buckets(r->scale) < memory_bytes / BUCKET_MEMORY) {
         r->scale++;
     }
     r->count = scale_buckets(r->scale);
@@ -376,7 +376,7 @@ word_add(struct removals *r, const struct removal_note *word, uint64_t now)
     struct removal_note here = *word;
     uint64_t bucket = word->index / FILTER_WORDS, count;
 
-    if (word->scale < SCALE_MIN || word->scale > SCALE_MAX ||
+    if (word->scale < SCALE_MIN || word->scale > REMOVALS_SCALE_MAX ||
         bucket >= scale_buckets(word->scale)) {
         return;
     }

@@ -39,6 +39,8 @@
  * of a key that no store has.  They select neither the bucket nor the part. */
 #define REMOVALS_MISS_BITS UINT64_C(0x000d1f5500000000)
 
+#define REMOVALS_SCALE_MAX 95u /* the index of a word has 32 bits */
+
 struct removals_bucket;
 
 struct removals {

@@ -22,6 +22,7 @@
 /* how long before this node learns of an absence the other node may have missed a write */
 #define ABSENCE_NOTICE (60 * USEC_PER_SEC)
 #define PREFIX_CURSORS (PREFIX_RULES_CURSORS + PREFIX_SCOPES_CURSORS)
+#define REGION_CURSORS (2 * PREFIX_CURSORS) /* the first of region_notes.h */
 
 static uint64_t
 versions_in(usec_t time)
@@ -40,11 +41,13 @@ struct removal_note
 store_key_note(const struct store *s, struct slice key, uint64_t hash, uint64_t version)
 {
     const struct pools *pools = atomic_load_explicit(&s->removals.pools, memory_order_acquire);
+    struct removal_note ret = { .kind = REMOVAL_NOTE_KEY,
+                                .digest = pools_digest_at_one(pools, key),
+                                .hash = hash,
+                                .version = version };
 
-    return (struct removal_note){ .kind = REMOVAL_NOTE_KEY,
-                                  .digest = pools_digest_at_one(pools, key),
-                                  .hash = hash,
-                                  .version = version };
+    region_notes_sort(s, key, &ret);
+    return ret;
 }
 
 struct removal_note
@@ -82,6 +85,7 @@ removal_note(struct store_ctx *c, struct removal_note key)
 {
     if (!record_may_be_lone(c->store, key.version, false)) {
         removals_add(&c->store->removals, &key, c->wall);
+        region_notes_add(c->store, &key, c->wall);
     }
 }
 
@@ -130,6 +134,10 @@ enum tombstone_gc_verdict
 tombstone_gc_judge(struct store *s, uint64_t hash, const struct store_record *r)
 {
     struct removals_match m = removals_find(&s->removals, r->key, hash);
+
+    if (r->import == STORE_IMPORT_REGION) {
+        region_notes_narrow(s, r->key, hash, &m);
+    }
     bool own = !(r->ignores & STORE_DOUBTS_OWN) && doubt_applies(m.own, r);
     bool learned = !(r->ignores & STORE_DOUBTS_LEARNED) &&
                    (doubt_applies(m.learned, r) || doubt_applies(m.floor, r));
@@ -203,9 +211,17 @@ store_read_removals(struct store *s, uint64_t *cursor, struct store_removals *re
             return true;
         }
     }
-    at = *cursor - PREFIX_CURSORS;
-    has_notes = removals_read(&s->removals, &at, ret);
-    *cursor = PREFIX_CURSORS + at;
+    if (*cursor < REGION_CURSORS) {
+        at = *cursor - PREFIX_CURSORS;
+        has_notes = removals_read(&s->removals, &at, ret);
+        *cursor = has_notes ? PREFIX_CURSORS + at : REGION_CURSORS;
+        if (has_notes) {
+            return true;
+        }
+    }
+    at = *cursor - REGION_CURSORS;
+    has_notes = region_notes_read(s, &at, ret);
+    *cursor = REGION_CURSORS + at;
     return has_notes;
 }
 
@@ -246,7 +262,10 @@ store_resume_removal(struct store *s, const struct removal_note *note, usec_t no
         return;
     }
     /* In a filter, such a note would cast doubt on the record itself. */
-    if (s->flash == NULL || note->kind != REMOVAL_NOTE_KEY || !note_is_of_stub(s, note)) {
+    if (s->flash != NULL && note->kind == REMOVAL_NOTE_KEY && note_is_of_stub(s, note)) {
+        return;
+    }
+    if (!region_notes_take(s, note, true, store_version_at(s, now))) {
         removals_add(&s->removals, note, store_version_at(s, now));
     }
 }
@@ -258,7 +277,9 @@ store_learn_removal(struct store_ctx *c, const struct removal_note *note)
 
     learned.is_learned = true;
     learned.version = store_is_future(c, note->version) ? c->wall : note->version;
-    removals_add(&c->store->removals, &learned, c->wall);
+    if (!region_notes_take(c->store, &learned, false, c->wall)) {
+        removals_add(&c->store->removals, &learned, c->wall);
+    }
 }
 
 struct removal_note
@@ -266,6 +287,7 @@ store_note_miss(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t v
 {
     struct removal_note ret = store_key_note(c->store, key, hash ^ REMOVALS_MISS_BITS, version);
 
+    ret.is_local = true;
     store_learn_removal(c, &ret); /* such a note casts doubt on fewer records than an own one */
     return ret;
 }
@@ -278,6 +300,12 @@ store_note_lost_removals(struct store *s, usec_t now)
                                  .version = store_version_at(s, now) };
 
     removals_add(&s->removals, &note, note.version);
+}
+
+uint64_t
+store_lost_removals(const struct store *s)
+{
+    return s->removals.lost;
 }
 
 uint64_t
@@ -350,13 +378,27 @@ store_has_flushed(const struct store *s, struct slice key, uint64_t version)
            prefix_rules_kill(&s->prefixes, key, version);
 }
 
+/* True if a deletion by prefix covers that version of the key. A scope that covers the key's whole
+ * pool counts as a flush_all. */
+static bool
+prefix_is_deleted(const struct store *s, struct slice key, uint64_t version)
+{
+    const struct pool_prefix *pool = pools_prefix_of(s->removals.pools, key);
+    const struct prefix_scopes *scopes = &s->prefixes.scopes;
+
+    return prefix_rules_kill_plain(&s->prefixes, key, version) ||
+           (prefix_scopes_find(scopes, key, version, 0) != NULL &&
+            prefix_scopes_find(scopes, pool != NULL ? pool->bytes : SLICE("\0"), version, 0) == NULL);
+}
+
 enum store_merged
 store_judge_absent(struct store *s, const struct store_record *r, uint64_t flushes_from)
 {
     uint64_t counted_from = num_max_u64(num_max_u64(r->version, r->as_of), flushes_from);
+    bool is_deleted = r->outlives_flushes ? prefix_is_deleted(s, r->key, counted_from)
+                                          : store_has_flushed(s, r->key, counted_from);
 
-    if (store_has_flushed(s, r->key, counted_from) ||
-        tombstone_gc_judge(s, store_hash(r->key), r) != RECORD_CURRENT) {
+    if (is_deleted || tombstone_gc_judge(s, store_hash(r->key), r) != RECORD_CURRENT) {
         return STORE_PURGED;
     }
     return store_has_flushed(s, r->key, r->version) ? STORE_REFUSED : STORE_MISSING;

@@ -139,6 +139,12 @@ agent_driver_stop(struct machine *m)
     m->agent = NULL;
 }
 
+static double
+seconds_of(uint64_t version)
+{
+    return version != 0 ? (double)(store_time_of(version) - HOST_START) / 1e6 : 0;
+}
+
 __typeof__(region_marks_step) __real_region_marks_step, __wrap_region_marks_step;
 
 /* Watches what decides about comparisons. */
@@ -154,11 +160,14 @@ __wrap_region_marks_step(struct region_marks *marks, const struct region_marks_i
                  m->region->index);
     }
     if (globe.world.trace) {
-        snprintf(text, sizeof text, "debt %d, gap %.3f, checked %d%d%d, quiet %d, closed %d",
-                 marks->debt,
-                 marks->own.gap ? (double)(store_time_of(marks->own.gap) - HOST_START) / 1e6 : 0,
-                 marks->checked[0] >= marks->own.gap, marks->checked[1] >= marks->own.gap,
-                 marks->checked[2] >= marks->own.gap, marks->all.is_quiet, marks->own.is_closed);
+        snprintf(text, sizeof text,
+                 "debt %d, gap %.3f, checked %d%d%d, quiet %d, closed %d, dropped %.1f %.1f %.1f, "
+                 "sole %x",
+                 marks->debt, seconds_of(marks->own.gap), marks->checked[0] >= marks->own.gap,
+                 marks->checked[1] >= marks->own.gap, marks->checked[2] >= marks->own.gap,
+                 marks->all.is_quiet, marks->own.is_closed, seconds_of(marks->own.tail.dropped[0]),
+                 seconds_of(marks->own.tail.dropped[1]), seconds_of(marks->own.tail.dropped[2]),
+                 marks->own.tail.waiting.sole);
         if (strcmp(text, m->traced) != 0) {
             strcpy(m->traced, text);
             sim_trace(&globe.world, "r%u node %u: %s, mark %.3f", m->region->index, m->host.index,

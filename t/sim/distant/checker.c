@@ -349,6 +349,21 @@ change_time(const struct call *c, const struct call *read)
     return c->verb == CALL_ARRIVAL && c->region != read->region ? c->sent_since : c->began;
 }
 
+/* A flush that stays in its region makes that forget the changes that it has not sent. */
+static bool
+change_may_be_flushed(const struct call *c, const struct call *read)
+{
+    bool stays = read->region->keeps_sessions && way_of(read->key) == WAY_WRITES;
+
+    EACH_OF (flush, stays && c->region != read->region ? book.last_flush : 0) {
+        if (flush->prefix[0] == '\0' && flush->ended + globe.skew > c->began &&
+            (c->synced_at == 0 || c->synced_at > flush->began)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool
 change_counts(const struct call *c, const struct call *set, const struct call *read)
 {
@@ -356,7 +371,7 @@ change_counts(const struct call *c, const struct call *set, const struct call *r
     unsigned witnesses = 0;
 
     if (time < book.listed_since[c->region->index] || time < book.known_since[set->region->index] ||
-        time < book.known_since[read->region->index]) {
+        time < book.known_since[read->region->index] || change_may_be_flushed(c, read)) {
         return false;
     }
     EACH_REGION (r) {
@@ -382,10 +397,31 @@ touch_has_ended(const struct call *touch, const struct call *read)
 }
 
 static bool
+flush_is_refused(const struct call *c, const struct call *read)
+{
+    return c->verb == CALL_FLUSH && c->prefix[0] == '\0' && c->region != read->region &&
+           read->region->keeps_sessions && way_of(read->key) == WAY_WRITES;
+}
+
+/* True if the region of the read repeats the change after the lag. */
+static bool
+change_is_repeated(const struct call *c, const struct call *read)
+{
+    if (globe.repeats_at_home) {
+        return true;
+    }
+    /* An arrival in a third region may be that of the reading region's own delete. */
+    return c->verb == CALL_ARRIVAL ? c->region == read->region : c->region != read->region;
+}
+
+static bool
 change_ends(const struct call *c, const struct call *set, const struct call *read)
 {
     bool is_later = set->ended + globe.skew < change_time(c, read);
 
+    if (flush_is_refused(c, read)) {
+        return false;
+    }
     if (way_of(read->key) == WAY_WRITES) {
         return c->verb == CALL_TOUCH ? c->value == read->value && touch_has_ended(c, read)
                                      : is_later;
@@ -393,7 +429,8 @@ change_ends(const struct call *c, const struct call *set, const struct call *rea
     if (c->verb == CALL_SET) {
         return false;
     }
-    return is_later || (set->ended + globe.skew + MARGIN < change_time(c, read) + GLOBE_LAG &&
+    return is_later || (change_is_repeated(c, read) &&
+                        set->ended + globe.skew + MARGIN < change_time(c, read) + GLOBE_LAG &&
                         c->synced_at != 0 && c->synced_at + GLOBE_LAG + MARGIN < read->until);
 }
 
@@ -423,8 +460,11 @@ change_may_remove(const struct call *c, const struct call *set, const struct cal
     enum way way = way_of(read->key);
 
     if ((c->verb == CALL_SET && c->ttl == 0) || !call_covers(c, read->key) ||
-        (way == WAY_NONE && c->region != read->region)) {
+        (way == WAY_NONE && c->region != read->region) || flush_is_refused(c, read)) {
         return false;
+    }
+    if (way == WAY_DELETES && !change_is_repeated(c, read)) {
+        return c->verb != CALL_ARRIVAL && c->ended + globe.skew + MARGIN > set->began;
     }
     if (way == WAY_DELETES) { /* each stop hands its repeats over, and their lag begins anew */
         return c->synced_at == 0 || c->synced_at + 4 * GLOBE_LAG + globe.skew > set->began;
@@ -444,7 +484,8 @@ miss_is_wrong(const struct call *read)
     EACH_OF (c, lists[0]) {
         bool is_calm = c->region == r && r->troubled_at == INT64_MAX && c->began > r->calm_since;
         bool stays = way == WAY_NONE      ? is_calm && !r->is_full
-                     : way == WAY_DELETES ? c->region == r && globe.kind == GLOBE_GENTLE
+                     : way == WAY_DELETES ? (c->region == r && globe.kind == GLOBE_GENTLE) ||
+                                                (is_calm && !r->is_full && c->began > r->missed_at)
                                           : globe.kind != GLOBE_WILD && c->ended < read->until &&
                                                 (key_name(c->key)[0] != 'x' || r->shares_x);
 

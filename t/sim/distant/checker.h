@@ -12,11 +12,12 @@
  * Such a change counts if it was acknowledged, and has a witness: a running node that has seen it,
  * in this run or in the one that wrote its files. "Later" means by more than the clocks differ.
  * Changes from before a region or pool was added do not count, nor do witnesses in a removed
- * region.
+ * region. With region_flush=no, another region's flush ends no value, and is no witness.
  *
  * No value appears in a region to which its pool does not carry it. A read must find its key where
- * nothing can have cost it; see miss_is_wrong(). A region without a fault of its own answers each
- * request without an error, and faster than another region could.
+ * nothing can have cost it; see miss_is_wrong(). In particular, a region without a fault of its own
+ * keeps each key that no client has deleted, unless it may have missed deletes (region.missed_at).
+ * It also answers each request without an error, and faster than another region could.
  *
  * The checker knows the clients' calls. Of the nodes it knows only which versions they have seen.
  */

@@ -196,8 +196,9 @@ texts_write(struct region *r)
              "x prefix=x: level=all%s\n"
              "local prefix=l: level=all users=shop\n"
              "locks prefix=q: level=quorum\n"
-             "default regions=deletes lag=2s\n",
-             r->shares_x ? " regions=writes" : "");
+             "default regions=deletes lag=2s%s\n",
+             r->shares_x ? " regions=writes" : "",
+             globe.repeats_at_home ? " repeat=everywhere" : "");
 }
 
 void
@@ -234,6 +235,9 @@ options_choose(struct region *r)
     if (globe_random(2) == 0) {
         *o++ = "rereplicate_after=6s";
         *o++ = "tombstone_life=10s";
+    }
+    if (r->keeps_sessions) {
+        *o++ = "region_flush=no";
     }
     if (r->has_flash) {
         *o++ = "flash_path=flash:16m"; /* simulated by host_flash.h */
@@ -284,6 +288,7 @@ globe_start(uint64_t seed)
     bool is_wild = globe.kind == GLOBE_WILD, evicts = is_wild && globe_random(3) == 0;
 
     globe.is_hasty = is_wild && seed % 4 != 1;
+    globe.repeats_at_home = seed % 3 == 0;
     globe.count = 2 + (globe_random(3) != 0);
     globe.skew = skews[globe_random(sizeof skews / sizeof *skews)];
     globe.queue_limit = is_wild && globe_random(3) == 0 ? 1500 : 0;
@@ -299,6 +304,8 @@ globe_start(uint64_t seed)
         r->has_flash = r->is_full && globe_random(3) == 0;
         r->is_listed = !is_wild || r->index + 1 < globe.count || globe_random(8) != 0;
         r->shares_x = seed % 16 < 8;
+        r->keeps_sessions = seed % 5 == 0;
+        r->missed_at = is_wild ? INT64_MAX : 0;
         sim_trace(&globe.world, "r%u: %u nodes, gateway %d, disks %d, full %d, flash %d, listed %d",
                   r->index, r->nodes, r->has_gateway, r->has_disks, r->is_full, r->has_flash,
                   r->is_listed);

@@ -39,7 +39,7 @@ struct machine {
     struct region_agent *agent;
     struct machine_socket socket[REGION_AGENT_CONNS];
     struct timer step;
-    char traced[96];
+    char traced[160];
 };
 
 struct region {
@@ -54,8 +54,10 @@ struct region {
     bool shares_x;      /* its pool x travels */
     usec_t troubled_at; /* by a fault of its own, until it is in sync again; else INT64_MAX */
     usec_t calm_since;
-    usec_t offset; /* of its clocks; each node has a smaller one too */
-    const char *options[16];
+    usec_t missed_at;    /* it may have missed deletes, and compared for them, until then */
+    bool keeps_sessions; /* it has region_flush=no */
+    usec_t offset;       /* of its clocks; each node has a smaller one too */
+    const char *options[20];
     char name_option[16], list_option[96], pools[512];
 };
 
@@ -64,6 +66,7 @@ struct globe {
     struct rng rng;
     enum globe_kind kind;
     bool is_hasty; /* a fault may follow before its cluster has recovered from the last one */
+    bool repeats_at_home;
     unsigned count;
     usec_t skew;         /* the most by which two clocks differ */
     size_t queue_limit;  /* in place of regions_queue_limit(); 0: that */

@@ -1,7 +1,8 @@
 #include "mutants.h"
 #include "checker.h"
 #include "node/command/exec_impl.h"
-#include "node/region/region_link.h"
+#include "node/region/region_backlog.h"
+#include "node/replication/region_deletes.h"
 #include "node/replication/replicate.h"
 #include "proto/region_codec.h"
 #include "store/store_replication.h"
@@ -11,10 +12,11 @@ enum mutant mutant_current;
 const char *
 mutant_word(enum mutant m)
 {
-    static const char *const word[MUTANTS] = {
-        "none",   "uncompared", "copyless",  "noteless",  "markless",   "paired",     "unchecked",
-        "absent", "evicted",    "untouched", "unflushed", "unrepeated", "only-abroad"
-    };
+    static const char *const word[MUTANTS] = { "none",        "uncompared", "copyless",
+                                               "noteless",    "markless",   "paired",
+                                               "unchecked",   "absent",     "evicted",
+                                               "untouched",   "unflushed",  "unrepeated",
+                                               "only-abroad", "all-pay",    "unshared" };
 
     return word[m];
 }
@@ -105,23 +107,23 @@ __wrap_replicate_delete(struct exec_ctx *x, struct store_txn *t)
 
 __typeof__(regions_queue_change) __real_regions_queue_change, __wrap_regions_queue_change;
 
-void
+bool
 __wrap_regions_queue_change(struct worker *w, const struct store_record *r, bool is_miss)
 {
     record_show(w->node->store, r, -1);
-    if (!(mutant_current == MUTANT_ABSENT && is_absent) &&
-        !(mutant_current == MUTANT_UNTOUCHED && r->touches != 0)) {
-        __real_regions_queue_change(w, r, is_miss);
-    }
+    return !(mutant_current == MUTANT_ABSENT && is_absent) &&
+           !(mutant_current == MUTANT_UNTOUCHED && r->touches != 0) &&
+           __real_regions_queue_change(w, r, is_miss);
 }
 
 __typeof__(regions_queue_deletion) __real_regions_queue_deletion, __wrap_regions_queue_deletion;
 
 void
-__wrap_regions_queue_deletion(struct worker *w, struct slice prefix, uint64_t version)
+__wrap_regions_queue_deletion(struct worker *w, struct slice prefix, uint64_t version,
+                              bool is_flush)
 {
     if (mutant_current != MUTANT_UNFLUSHED) {
-        __real_regions_queue_deletion(w, prefix, version);
+        __real_regions_queue_deletion(w, prefix, version, is_flush);
     }
 }
 
@@ -198,6 +200,25 @@ __wrap_region_link_list(struct region_link *l, const struct region_entry *e, con
             !machine_is_primary(m, slice_of(name, e->key_len))) ||
            (mutant_current == MUTANT_PAIRED && pair_is_bystander(l)) ||
            __real_region_link_list(l, e, name);
+}
+
+__typeof__(region_backlog_has_missed) __real_region_backlog_has_missed,
+    __wrap_region_backlog_has_missed;
+
+bool
+__wrap_region_backlog_has_missed(const struct region_marks_input *in, unsigned link)
+{
+    return mutant_current == MUTANT_ALL_PAY || __real_region_backlog_has_missed(in, link);
+}
+
+__typeof__(region_deletes_take) __real_region_deletes_take, __wrap_region_deletes_take;
+
+void
+__wrap_region_deletes_take(struct worker *w, const struct record *r)
+{
+    if (mutant_current != MUTANT_UNSHARED) {
+        __real_region_deletes_take(w, r);
+    }
 }
 
 __typeof__(store_judge_absent) __real_store_judge_absent, __wrap_store_judge_absent;

@@ -18,7 +18,9 @@ enum mutant {
     MUTANT_UNTOUCHED,   /* touches are not sent */
     MUTANT_UNFLUSHED,   /* flushes are not sent */
     MUTANT_UNREPEATED,  /* deletes are not repeated */
-    MUTANT_ONLY_ABROAD, /* ... in the region of their client */
+    MUTANT_ONLY_ABROAD, /* ... in the region of their client, with repeat=everywhere */
+    MUTANT_ALL_PAY,     /* each gap compares the pools with deletes, as release 0.5.0 does */
+    MUTANT_UNSHARED,    /* replicas do not queue deletes */
     MUTANTS,
 };
 

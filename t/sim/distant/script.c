@@ -510,6 +510,68 @@ copies_round(struct region *holder)
     regions_settle(true);
 }
 
+/* A region is lost and removed, and is added again when it has returned empty. */
+static void
+removal_play(struct region *victim)
+{
+    sync_await(globe.world.now + MSEC(20));
+    fault_begin(victim, FAULT_OUTAGE);
+    for (unsigned turn = 0; turn < 2; turn++) {
+        victim->is_listed = turn != 0;
+        EACH_REGION (r) {
+            if (r != victim) {
+                globe_configure(r);
+            }
+            clients_run(20, MSEC(100));
+        }
+        globe_run(turn == 0 && globe_random(4) == 0 ? LONG_WAIT : 0);
+    }
+    EACH_MACHINE (m, victim) {
+        if (troubles[victim->index].down & m->bit) {
+            machine_wipe(m);
+        }
+    }
+}
+
+/* One region has one kind of trouble, while all take clients. The others miss no delete. */
+static void
+bystander_round(struct region *victim)
+{
+    static const enum fault faults[] = { FAULT_CRASH, FAULT_POWER, FAULT_STOP, FAULT_PAUSE };
+    struct region *last = &globe.region[globe.count - 1];
+    bool is_removed = last->is_listed && globe_random(4) == 0;
+    size_t queue_limit = globe.queue_limit;
+
+    victim = is_removed ? last : victim;
+    if (!is_removed && victim->nodes == 1) {
+        return;
+    }
+    regions_settle(false);
+    globe.queue_limit = 0;
+    globe_run(SECONDS(15)); /* the repeats of earlier rounds end */
+    regions_settle(false);
+    EACH_REGION (r) {
+        r->missed_at = r != victim ? globe.world.now : INT64_MAX;
+        clients_change_all(r, CALL_SET, "d");
+    }
+    sim_trace(&globe.world, "r%u has trouble, and the others are bystanders", victim->index);
+    if (is_removed) {
+        removal_play(victim);
+    } else {
+        if (globe_random(2) == 0) {
+            cut_toggle(victim);
+        }
+        clients_run(globe_random(100), MSEC(50));
+        fault_begin(victim, faults[globe_random(sizeof faults / sizeof *faults)]);
+    }
+    clients_run(100, MSEC(100));
+    regions_settle(false);
+    globe.queue_limit = queue_limit;
+    EACH_REGION (r) {
+        r->missed_at = INT64_MAX;
+    }
+}
+
 void
 script_play(void)
 {
@@ -532,5 +594,7 @@ script_play(void)
     }
     if (globe.kind == GLOBE_WILD && globe_random(2) == 0) {
         copies_round(region_any());
+    } else if (globe.kind == GLOBE_WILD) {
+        bystander_round(region_any());
     }
 }

@@ -99,3 +99,20 @@ Test(region_codec, report_is_read_as_written_unless_it_is_cut)
     cr_expect(read.gap == 1 && read.checked[REGIONS_MAX - 1] == 2 && read.is_closed &&
               !read.is_quiet && read.unsent == 128);
 }
+
+Test(region_codec, report_of_the_last_release_has_an_empty_tail)
+{
+    struct region_report r = { .tail = { .dropped[1] = 5, .tag[1] = 6, .waiting.sole = 2 } };
+    struct region_report read;
+    char out[REGION_CODEC_REPORT + REGION_CODEC_TAIL];
+
+    region_codec_write_report(&r, out);
+    region_codec_write_tail(&r.tail, out + REGION_CODEC_REPORT);
+    cr_assert(region_codec_read_report(slice_of(out, sizeof out), &read));
+    cr_expect(read.tail.dropped[1] == 5 && read.tail.tag[1] == 6 && read.tail.waiting.sole == 2);
+    cr_assert(region_codec_read_report(slice_of(out, REGION_CODEC_REPORT), &read));
+    cr_expect(read.tail.dropped[1] == 0 && read.tail.tag[1] == 0 && read.tail.waiting.sole == 0);
+    r.tail.dropped[REGIONS_MAX - 1] = UINT64_MAX;
+    region_codec_write_tail(&r.tail, out + REGION_CODEC_REPORT);
+    cr_expect(eq(int, region_codec_read_report(slice_of(out, sizeof out), &read), false));
+}

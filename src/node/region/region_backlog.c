@@ -1,0 +1,195 @@
+#include "node/region/region_backlog.h"
+#include "node/core/region_facts.h"
+#include "node/region/region_link_status.h"
+#include "node/region/region_marks.h"
+#include "store/store_replication.h"
+
+#define SAVE_EVERY (250 * USEC_PER_MSEC)
+#define ALL_LINKS  UINT8_MAX
+
+void
+region_backlog_init(struct region_backlog *b, const struct node *n)
+{
+    *b = (struct region_backlog){ .restored_deleted =
+                                      store_region_fact(n->store, STORE_REGION_DELETED) };
+    struct store_region_marks marks = store_region_marks(n->store);
+
+    b->restored = region_facts_waiting(n, &b->restored_at);
+    b->restored_at = num_max_u64(b->restored_at, num_max_u64(marks.mark, marks.since));
+}
+
+static void
+dropped_raise(struct region_link *l, uint64_t version)
+{
+    l->dropped = num_max_u64(l->dropped, version);
+}
+
+void
+region_backlog_drop(struct region_marks *m, const struct region_marks_input *in, unsigned links)
+{
+    for (unsigned i = 0; i < in->count; i++) {
+        if (links >> i & 1) {
+            dropped_raise(&in->link[i], in->link[i].context->clock);
+            region_marks_owe(m, REGION_OWES_LOSS);
+        }
+    }
+}
+
+/* -- the members ------------------------------------------------------------------------------- */
+
+void
+region_backlog_begin(const struct region_marks_input *in, bool has_old_member)
+{
+    in->backlog->has_old_member = has_old_member;
+    in->backlog->is_torn = 0;
+    for (unsigned i = 0; has_old_member && i < in->count; i++) {
+        dropped_raise(&in->link[i], in->clock);
+        store_note_unsorted(in->node->store, in->clock);
+    }
+}
+
+/* Returns the index of the link's region in a member's report, or REGIONS_MAX. */
+static unsigned
+index_in(const struct region_report *r, const struct region_link *l)
+{
+    uint16_t tag = region_list_tag(l->region.name);
+    unsigned at = region_link_is_own(l) ? 0 : 1;
+
+    while (at > 0 && at < REGIONS_MAX && r->tail.tag[at] != tag) {
+        at++;
+    }
+    return at;
+}
+
+/* The last report of a member that has crashed may lack its last deletes. */
+void
+region_backlog_member_ended(struct region_marks *m, const struct region_marks_input *in,
+                            const struct region_report *r)
+{
+    for (unsigned i = 0; i < in->count; i++) {
+        struct region_link *l = &in->link[i];
+        unsigned at = index_in(r, l);
+
+        if (!r->is_closed || (r->tail.waiting.any >> at & 1)) {
+            l->sole_until = l->deletes_until;
+        }
+        if ((r->tail.waiting.sole >> at & 1) && r->is_closed && i != 0) {
+            dropped_raise(l, in->clock); /* the gap waits until that region is back */
+            l->is_full = true;
+        } else if (r->tail.waiting.sole >> at & 1) {
+            region_backlog_drop(m, in, 1u << i);
+        }
+    }
+}
+
+void
+region_backlog_member_runs(const struct region_marks_input *in, const struct region_report *r)
+{
+    struct region_backlog *b = in->backlog;
+
+    b->born =
+        r->tail.born != 0 && (b->born == 0 || r->tail.born < b->born) ? r->tail.born : b->born;
+    for (unsigned i = 0; i < in->count; i++) {
+        struct region_link *l = &in->link[i];
+        unsigned at = index_in(r, l);
+
+        dropped_raise(l, at < REGIONS_MAX ? r->tail.dropped[at] : r->tail.deleted_until);
+        if (at < REGIONS_MAX && r->tail.cluster[at] != 0 && l->cluster != 0 &&
+            r->tail.cluster[at] != l->cluster && region_link_is_up(l)) {
+            b->is_torn |= (uint8_t)(1u << i);
+            region_link_status_redial(l);
+        }
+    }
+}
+
+/* -- this node --------------------------------------------------------------------------------- */
+
+/* The replicas have sent what waited on this node, unless they have ended too. */
+static void
+restored_judge(struct region_marks *m, const struct region_marks_input *in)
+{
+    struct region_backlog *b = in->backlog;
+    bool has_files = b->restored_at != 0;
+    bool is_first = has_files && !region_facts_match(in->node, STORE_REGION_BORN, b->born);
+    bool all_ended =
+        is_first || (has_files && b->restored_at <= store_lost_removals(in->node->store));
+    unsigned lost = all_ended ? b->restored.any : b->restored.sole;
+    bool has_names = region_facts_match(in->node, STORE_REGION_NAMES, in->names);
+    /* Its versions may have followed a faster clock than they do now. */
+    uint64_t last_run_until =
+        region_marks_after(b->restored_at, in->node->settings->cluster.max_clock_ahead);
+
+    /* The bits are those of other regions, or repeats were to be passed on. */
+    if ((lost != 0 && !has_names) || ((lost & 1) != 0 && in->count > 2)) {
+        lost = ALL_LINKS;
+    }
+    lost |= all_ended && in->node->has_cut_files;
+    region_backlog_drop(m, in, lost);
+    for (unsigned i = 0; i < in->count; i++) {
+        dropped_raise(&in->link[i], lost >> i & 1 ? last_run_until : 0);
+        dropped_raise(&in->link[i], i != 0 && is_first && !has_names ? b->restored_deleted : 0);
+    }
+    b->is_judged = true;
+}
+
+static void
+link_follow(struct region_marks *m, const struct region_marks_input *in, unsigned i)
+{
+    struct region_link *l = &in->link[i];
+    struct region_report_tail *tail = &m->own.tail;
+    uint64_t oldest = num_min_u64(in->clock, region_link_oldest_delete(l));
+
+    if (l->has_other_cluster) {
+        dropped_raise(l, store_region_fact(in->node->store, STORE_REGION_DELETED));
+        region_marks_owe(m, REGION_OWES_LOSS);
+        l->has_other_cluster = false;
+    }
+    l->reached = num_max_u64(l->reached, num_max_u64(in->backlog->reached, m->synced_until[i]));
+    tail->tag[i] = region_list_tag(l->region.name);
+    tail->dropped[i] = l->dropped;
+    tail->cluster[i] = region_link_is_up(l) ? l->cluster : 0;
+    tail->waiting.any |= (uint8_t)((l->deletes_until >= oldest) << i);
+    tail->waiting.sole |= (uint8_t)((l->sole_until >= oldest) << i);
+}
+
+void
+region_backlog_end(struct region_marks *m, const struct region_marks_input *in, bool is_quiet)
+{
+    struct region_backlog *b = in->backlog;
+    struct region_report_tail *tail = &m->own.tail;
+
+    b->born = b->born == 0 && m->has_begun ? in->clock : b->born;
+    b->reached = num_max_u64(b->reached, region_marks_as_of(m));
+    if (is_quiet && !b->is_judged) {
+        restored_judge(m, in);
+    }
+    *tail = (struct region_report_tail){ .born = b->born };
+    for (unsigned i = 0; i < in->count; i++) {
+        link_follow(m, in, i);
+    }
+    if (!b->is_judged || in->now < b->save_at) {
+        return;
+    }
+    struct region_waiting saved = tail->waiting;
+
+    /* Only the members know `dropped`, and all of them may end before that region has compared. */
+    for (unsigned i = 0; i < in->count; i++) {
+        saved.any |= (uint8_t)((in->link[i].dropped > in->link[i].reached) << i);
+    }
+    region_facts_set(in->node, saved, in->names, b->born, in->now);
+    b->save_at = in->now + SAVE_EVERY;
+}
+
+bool
+region_backlog_has_missed(const struct region_marks_input *in, unsigned link)
+{
+    const struct region_link *l = &in->link[link];
+    bool has_missed =
+        in->link[0].dropped > in->link[0].reached || (link != 0 && l->status.dropped > l->reached);
+
+    /* Release 0.5.0 tells of no lost deletes, and any region may be the only one that has them. */
+    for (unsigned i = 1; link != 0 && i < in->count; i++) {
+        has_missed |= in->link[i].status_at != 0 && in->link[i].status.wall == 0;
+    }
+    return has_missed;
+}

@@ -1,0 +1,58 @@
+/*
+ * region_backlog.h - tells which regions have missed deletes, in the pools with regions=deletes.
+ *
+ * Comparing such a pool costs the keys that any region has filled meanwhile. So only a region that
+ * has missed deletes does it. The invariant: if a region may never get a delete that a node here
+ * knows of, that link's `dropped` is not below the delete's version, and a gap follows. For the own
+ * region, the delete is one that it was to repeat. Members pass on the highest value. It rises if:
+ *
+ * - a queue overflows, or a deletion cannot be queued;
+ * - a member ends with a delete that no other node has. Each replica queues a delete, so that takes
+ *   a second end, or a replica that was away;
+ * - a member returns from files that say so, or that say that deletes waited when all replicas of
+ *   some keys ended (node/core/region_facts.h). After a crash of those, the files may also lack
+ *   the last deletes that this region has acknowledged;
+ * - a member does not list the region, or has release 0.5.0;
+ * - the region's address leads to another cluster than before.
+ *
+ * The other region compares if `dropped` is above that link's `reached`, up to which it has ever
+ * been in sync.
+ *
+ * Private to node/region/. Tested in t/sim/regions.c and t/scenarios/regions_apart.py.
+ */
+#pragma once
+#include "node/region/region_link.h"
+
+struct region_marks;
+struct region_marks_input;
+
+/* It outlasts changes of the regions. */
+struct region_backlog {
+    struct region_waiting restored; /* by the files, until the node has judged that */
+    uint64_t restored_at;           /* they have known the regions then; 0: there are none */
+    uint64_t restored_deleted;      /* their deleted_until */
+    bool is_judged;
+    bool has_old_member;
+    uint8_t is_torn;  /* a bit for each link that reaches another cluster than a member's link */
+    uint64_t born;    /* as in a report */
+    uint64_t reached; /* by all links, also those that it has no longer */
+    usec_t save_at;
+};
+
+/* Reads what the node's files have said. */
+void region_backlog_init(struct region_backlog *b, const struct node *n);
+/* Notes that the deletes so far may be lost for the links with these bits, and owes a gap. */
+void region_backlog_drop(struct region_marks *m, const struct region_marks_input *in,
+                         unsigned links);
+
+/* A step of the marks calls these in this order: first for the view, ... */
+void region_backlog_begin(const struct region_marks_input *in, bool has_old_member);
+/* ... then for each other member, with its last report, ... */
+void region_backlog_member_ended(struct region_marks *m, const struct region_marks_input *in,
+                                 const struct region_report *r);
+void region_backlog_member_runs(const struct region_marks_input *in, const struct region_report *r);
+/* ... and last for the own report. is_quiet: all members are, and this one has begun. */
+void region_backlog_end(struct region_marks *m, const struct region_marks_input *in, bool is_quiet);
+
+/* True if this node has to list its pools with regions=deletes to that link's region. */
+bool region_backlog_has_missed(const struct region_marks_input *in, unsigned link);

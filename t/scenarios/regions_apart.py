@@ -1,0 +1,291 @@
+#!/usr/bin/python3
+"""Trouble in one region costs the others no key, and ends by itself. Real processes."""
+
+import json
+import os
+import struct
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import machines  # noqa: E402
+import tap  # noqa: E402
+from cluster import Cluster, poll  # noqa: E402
+from regions import Regions, keys_of, read, rows_of, write  # noqa: E402
+from server import program_exists  # noqa: E402
+
+SESSIONS, ROWS = keys_of(b"session:", 1000), keys_of(b"row:", 1000)
+
+
+def count(region, keys):
+    return sum(value is not None for value in read(region, keys))
+
+
+def is_in_sync(r, what):
+    tap.ok(r.sync(), "in sync " + what, r.describe())
+
+
+def findings(region):
+    report = json.loads(region.running()[0].ctl("status", "--json")[1])
+    return {one["name"] for one in report["findings"]}
+
+
+def configure(region, line):
+    for node in region.running():
+        tap.is_(node.once(b"config set %s\r\n" % line.encode()), b"OK\r\n", line)
+
+
+def fill_both(r):
+    for name in r.names:
+        write(r[name], ROWS, b"row")
+
+
+def restart_all(region):
+    region.power_off()
+    for index in range(len(region.nodes)):
+        region.restart(index)
+    region.agree()
+
+
+def returning_standby_costs_no_row():
+    for data_dirs in False, True:
+        with Regions("eu", "us", nodes=2, data_dirs=data_dirs) as r:
+            write(r["us"], ROWS[:100], b"old")
+            r.cut("us")
+            write(r["eu"], ROWS[:100], None)
+            write(r["eu"], ROWS, b"row")
+            restart_all(r["us"])
+            r.heal()
+            is_in_sync(r, "after the return")
+            tap.is_([count(r[name], ROWS) for name in r.names], [1000, 0],
+                    f"eu keeps its rows, and us gets the deletes; files: {data_dirs}")
+
+
+def crash_loses_no_delete_and_costs_no_other_row():
+    with Regions("eu", "us", nodes=3, data_dirs=True) as r:
+        r.cut("eu", "us")
+        fill_both(r)
+        write(r["us"], ROWS[:200], None)
+        write(r["us"], ROWS[:200], b"refilled")
+        r["us"].rest()
+        r["us"].kill(0)
+        r.heal()
+        for step in "while the node is dead", "after its return":
+            is_in_sync(r, step)
+            tap.is_((count(r["eu"], ROWS[:200]), count(r["eu"], ROWS[200:])), (0, 800),
+                    "eu lacks just the deleted rows " + step)
+            if r["us"].nodes[0] is None:
+                r["us"].restart(0)
+                r["us"].agree()
+
+
+def restarts_during_a_cut_lose_no_delete():
+    with Regions("eu", "us", nodes=2) as r:
+        r.cut("eu", "us")
+        write(r["eu"], ROWS, b"old")
+        write(r["us"], ROWS[:200], None)
+        for index in range(2):
+            r["us"].rest()
+            r["us"].kill(index)
+            r["us"].restart(index)
+            r["us"].agree()
+        r["us"].rest()
+        r.heal()
+        is_in_sync(r, "after two crashes")
+        tap.is_(count(r["eu"], ROWS[:200]), 0, "eu has compared for the lost deletes")
+
+
+def region_that_is_added_again_costs_no_row():
+    with Regions("eu", "us", "ap", nodes=2, data_dirs=True) as r:
+        write(r["ap"], ROWS[:100], b"old")
+        r["ap"].rest()
+        r.cut("ap")
+        for name in "eu", "us":
+            write(r[name], ROWS[:50], None)
+            configure(r[name], "regions=" + r.others(name, ("eu", "us")))
+        tap.ok(r.sync("eu", "us"), "a region is removed")
+        for name in "eu", "us":
+            write(r[name], ROWS[100:], b"row")
+        write(r["eu"], ROWS[50:100], None)
+        r.heal()
+        for name in "eu", "us":
+            configure(r[name], "regions=" + r.others(name))
+        is_in_sync(r, "with all three")
+        tap.is_([count(r[name], ROWS) for name in r.names], [900, 900, 0],
+                "only that region pays for the deletes that it has missed")
+
+
+def hot_keys_and_writes_crowd_out_no_delete():
+    with Regions("eu", "us") as r:
+        r.cut("eu", "us")
+        fill_both(r)
+        for _ in range(60):
+            write(r["eu"], SESSIONS, b"x")
+            write(r["eu"], ROWS[:500], None)
+        tap.is_(rows_of(r["eu"].node(0))["us:queue_full"], "no", "a queue keeps a key once")
+        write(r["eu"], keys_of(b"session:" + b"x" * 200, 6000), b"x")
+        tap.ok(poll(lambda: rows_of(r["eu"].node(0))["us:queue_full"] == "yes"), "many fill it")
+        write(r["eu"], ROWS[500:600], None)
+        r.heal()
+        is_in_sync(r, "after the cut")
+        tap.is_((count(r["us"], ROWS[:600]), count(r["us"], ROWS[600:])), (0, 400),
+                "us lacks just the deleted rows")
+
+
+def overflow_of_deletes_costs_only_the_region_that_missed_them():
+    with Regions("eu", "us", "ap") as r:
+        r.cut("ap")
+        many = keys_of(b"row:" + b"x" * 200, 4000)
+        write(r["ap"], many, b"old")
+        for at in range(0, len(many), 1000):
+            write(r["eu"], many[at:at + 1000], None)
+            tap.ok(r.sync("eu", "us"), "the connected region keeps up")
+        fill_both(r)
+        r.heal()
+        is_in_sync(r, "after the cut")
+        tap.is_(count(r["ap"], many), 0, "ap serves no deleted row")
+        tap.is_([count(r[name], ROWS) for name in ("eu", "us")], [1000, 1000], "the others pay none")
+
+
+def expiries_in_a_local_pool_end_no_session():
+    pools = "sessions prefix=session: level=all reserve=40% regions=writes\nlimits prefix=l: level=all\n"
+    with Regions("eu", "us", nodes=2, pools=pools, memory_limit="16m", data_dirs=True) as r:
+        sessions = keys_of(b"session:" + b"x" * 200, 9000)
+        write(r["eu"], SESSIONS, b"x")
+        is_in_sync(r, "at first")
+        r.cut("eu", "us")
+        write(r["eu"], sessions, b"x")
+        configure(r["us"], "tombstone_life=1s")
+        write(r["us"], SESSIONS[:100], None)
+        with r["us"].conn() as c:
+            for at in range(0, 500000, 2000):
+                c.send(b"".join(b"set l:%d 0 1 100 noreply\r\n%100d\r\n" % (n, n)
+                                for n in range(at, at + 2000)))
+                c.ask(b"mn\r\n")
+        for index in range(2):  # the notes pass through the files and the other node
+            r["us"].rest()
+            r["us"].leave(index)
+            r["us"].restart(index)
+            r["us"].agree()
+        r.heal()
+        is_in_sync(r, "after the cut")
+        for name in r.names:
+            tap.between(count(r[name], sessions), 8900, 9000, name + " has the new sessions")
+            tap.is_(count(r[name], SESSIONS[:100]), 0, "and none that has ended")
+
+
+def flush_stays_at_home_where_a_region_says_so():
+    for line, rows_left in ("region_flush=no", 0), ("flush_enabled=no", 1000):
+        with Regions("eu", "us", nodes=2) as r:
+            tap.ok(poll(lambda: "foreign_flushes" in findings(r["eu"])), "status has the advice")
+            configure(r["eu"], line)
+            tap.ok(poll(lambda: "foreign_flushes" not in findings(r["eu"])), "until it is taken")
+            write(r["eu"], SESSIONS + ROWS, b"x")
+            is_in_sync(r, "before the flush")
+            tap.is_(r["us"].node(0).once(b"flush_all\r\n"), b"OK\r\n", "us is flushed")
+            is_in_sync(r, "after it")
+            tap.is_((count(r["eu"], SESSIONS), count(r["eu"], ROWS)), (1000, rows_left), line)
+            r["us"].node(0).once(b"delete_prefix session:1\r\n")
+            is_in_sync(r, "after a deletion by prefix")
+            tap.is_(count(r["eu"], SESSIONS), 889, "which travels")
+            r["us"].kill(0)
+            is_in_sync(r, "after a comparison")
+            tap.is_(count(r["eu"], SESSIONS), 889, "which does not bring the flush either")
+
+
+def repeat_spares_the_deleting_region():
+    for option, left in ("", 2), (" repeat=everywhere", 0):
+        with Regions("eu", "us", nodes=2, pools=f"default regions=deletes lag=3s{option}\n") as r:
+            keys = [b"lock", b"warm"]
+            write(r["eu"], keys[:1], None)
+            r["eu"].node(0).once(b"delete_prefix wa\r\n")
+            write(r["eu"], keys, b"since")
+            is_in_sync(r, "after the deletes")
+            write(r["us"], keys, b"from a lagging database")
+            tap.ok(poll(lambda k=keys: count(r["us"], k) == 0), "the other region repeats both")
+            is_in_sync(r, "after that")
+            tap.is_(count(r["eu"], keys), left, "the deleting region" + option)
+
+
+def regions_recover_when_a_clock_is_right_again():
+    for ahead in 3600, -3600:
+        with Regions("eu", "us", nodes=2) as r:
+            clock = r.path("clock")
+            r["us"].more["env"] = machines.environment(clock)
+            for index in range(2):
+                r["us"].leave(index)
+                r["us"].restart(index)
+                r["us"].agree()
+                r["us"].rest()
+            write(r["eu"], SESSIONS, b"old")
+            is_in_sync(r, "at first")
+            with open(clock, "r+b", buffering=0) as file:
+                os.pwrite(file.fileno(), struct.pack("=q", ahead), 0)
+                tap.ok(poll(lambda: all("its clock" in reason for name, other in (r.names, r.names[::-1])
+                                        for _, reason in r.states(name, other))), "both name it")
+                write(r["us"], SESSIONS[:200] + ROWS, b"saved")
+                write(r["eu"], SESSIONS[:100] + ROWS, None)
+                write(r["us"], SESSIONS[100:200], None)
+                tap.ok(poll(lambda: not any(count(r[name], SESSIONS[:200] + ROWS) for name in r.names)),
+                       f"deletes travel while a clock is {ahead} s ahead")
+                write(r["us"], SESSIONS[200:300], b"us")
+                os.pwrite(file.fileno(), struct.pack("=q", 0), 0)
+            tap.ok(poll(lambda: read(r["eu"], SESSIONS[200:300]) == read(r["us"], SESSIONS[200:300])
+                        and r.states("eu", "us") == r.states("us", "eu") == {("in_sync", "-")}),
+                   "they are in sync once it is right", r.describe())
+            for here, there in r.names, r.names[::-1]:
+                write(r[here], SESSIONS[200:300], here.encode() * 2)
+                tap.ok(poll(lambda h=here, t=there: set(read(r[t], SESSIONS[200:300])) == {h.encode() * 2}),
+                       f"later writes of {here} win")
+            tap.is_(count(r["eu"], SESSIONS[300:]), 700, "and no other session is lost")
+
+
+def second_cluster_of_a_name_is_refused():
+    with Regions("eu", "us", nodes=2) as r, \
+            Cluster(1, pools_file=r.path("us.pools"), region="us", regions=r.others("us")) as new:
+        def is_refused(cluster):
+            return poll(lambda: all("leads to another cluster" in rows_of(node)["eu:reason"]
+                                    for node in cluster.running()))
+
+        old = r["us"]
+        write(r["eu"], SESSIONS, b"x")
+        write(old, ROWS, b"old")
+        tap.ok(is_refused(new), "a cluster that the address does not lead to is refused")
+        tap.ok(poll(lambda: "region_rival" in findings(r["eu"])), "the other region says so too")
+        for now, other in (new, old), (old, new):
+            r.clusters["us"] = now
+            r["eu"].leave(0)  # the other node keeps its connection
+            r["eu"].restart(0)
+            r["eu"].agree()
+            tap.ok(is_refused(other), "the load balancer is turned")
+            is_in_sync(r, "with its cluster")
+            if now is new:
+                tap.is_(count(new, SESSIONS), 1000, "which gets the sessions")
+                write(r["eu"], SESSIONS[:500] + ROWS[:500], None)
+                is_in_sync(r, "after deletes")
+        tap.is_(count(old, SESSIONS[:500] + ROWS[:500]) + count(r["eu"], SESSIONS[:500]), 0,
+                "the old one makes up for the deletes that it has missed")
+
+
+def link_leaves_a_gateway_without_nodes():
+    with Regions("eu", "us", wait=False) as r, Cluster(1) as gone, gone.gateway() as stranded:
+        gone.kill(0)
+        r.fronts = {"us": [stranded]}
+        r["eu"].kill(0)
+        r["eu"].restart(0)
+        tap.ok(poll(lambda: "SERVER_ERROR" in rows_of(r["eu"].node(0))["us:reason"]),
+               "the link has reached a gateway that answers, but has no nodes", r.describe())
+        r.fronts = {}
+        is_in_sync(r, "through another server of the load balancer")
+
+
+if __name__ == "__main__":
+    program_exists()
+    tap.run([returning_standby_costs_no_row, crash_loses_no_delete_and_costs_no_other_row,
+             restarts_during_a_cut_lose_no_delete, region_that_is_added_again_costs_no_row,
+             hot_keys_and_writes_crowd_out_no_delete,
+             overflow_of_deletes_costs_only_the_region_that_missed_them,
+             expiries_in_a_local_pool_end_no_session, flush_stays_at_home_where_a_region_says_so,
+             repeat_spares_the_deleting_region, regions_recover_when_a_clock_is_right_again,
+             second_cluster_of_a_name_is_refused, link_leaves_a_gateway_without_nodes])
