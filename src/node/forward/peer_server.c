@@ -80,9 +80,10 @@ peer_server_received(struct client *d, usec_t now)
     const struct worker *w = d->worker;
     struct peer_server *s = d->serve;
 
-    /* A node that is in touch with all others knows of its own failover. */
-    if (w->view && w->view->degraded_at != 0 && s->heard != 0 &&
-        now - s->heard > link_ping_silence_max(w->peers)) {
+    /* A node that is in touch with all others knows of its own failover. One that hears none of
+     * them suspects no member, so its view does not tell. */
+    if (w->view && s->heard != 0 && now - s->heard > link_ping_silence_max(w->peers) &&
+        (w->view->degraded_at != 0 || network_pause_lasts(w->peers))) {
         s->late_until = now + LATE_LASTS;
     }
     s->heard = now;

@@ -19,8 +19,9 @@ struct peer_server *peer_server_new(void);
 /* NULL is allowed. */
 void peer_server_free(struct worker *w, struct peer_server *s);
 
-/* Records the arrival time of input, for PEER_EXPIRED. While a member is missed, input that
- * follows a long silence counts as held up, and admit_command() sends its commands back. */
+/* Records the arrival time of input, for PEER_EXPIRED. While a member is missed or the network
+ * pauses, input that follows a long silence counts as held up, and admit_command() sends its
+ * commands back. */
 void peer_server_received(struct client *d, usec_t now);
 /* Executes frames until the input, the room for replies or the time slice is used up. */
 void peer_server_run(struct client *d);
