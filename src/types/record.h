@@ -49,7 +49,7 @@ record_is_miss(const struct record *r)
     return r->tombstone && r->only_over && r->win_sent;
 }
 
-/* With a fourth mark, it is a delete for the replica's queue: node/replication/region_deletes.h. */
+/* With a fourth mark, it is a delete for the replica's queue: replicate_deletes.c. */
 static inline bool
 record_is_region_delete(const struct record *r)
 {

@@ -26,6 +26,10 @@ def is_in_sync(r, what):
     tap.ok(r.sync(), "in sync " + what, r.describe())
 
 
+def states(r):
+    return r.states("eu", "us") | r.states("us", "eu")
+
+
 def findings(region):
     report = json.loads(region.running()[0].ctl("status", "--json")[1])
     return {one["name"] for one in report["findings"]}
@@ -78,6 +82,38 @@ def crash_loses_no_delete_and_costs_no_other_row():
             if r["us"].nodes[0] is None:
                 r["us"].restart(0)
                 r["us"].agree()
+
+
+def power_cut_of_a_third_region_costs_the_others_no_row():
+    with Regions("eu", "us", "ap", data_dirs=True, fsync="always",
+                 pools="default regions=deletes lag=3s\n") as r:
+        write(r["eu"], [b"gone"], None)
+        is_in_sync(r, "while ap has a repeat to do")
+        restart_all(r["ap"])
+        for name in r.names:
+            write(r[name], ROWS, b"row")
+        is_in_sync(r, "after its return")
+        tap.is_((count(r["eu"], ROWS), count(r["us"], ROWS)), (1000, 1000), "the others have all")
+
+
+def two_crashes_at_once_are_reported():
+    with Regions("eu", "us", nodes=3) as r:
+        r.cut("eu", "us")
+        write(r["eu"], ROWS, b"old")
+        write(r["us"], ROWS, None)
+        tap.ok(poll(lambda: r.states("us", "eu") and all(
+            state == "unreachable" for state, _ in r.states("us", "eu"))), "the deletes wait")
+        for index in 1, 2:
+            r["us"].pause(index)
+        for index in 1, 2:
+            r["us"].kill(index)
+        for index in 1, 2:
+            r["us"].restart(index)
+        r["us"].agree()
+        write(r["us"], ROWS, b"refilled")
+        r.heal()
+        is_in_sync(r, "after the crashes")
+        tap.is_(count(r["eu"], ROWS), 0, "eu has compared for the lost deletes")
 
 
 def restarts_during_a_cut_lose_no_delete():
@@ -145,11 +181,12 @@ def overflow_of_deletes_costs_only_the_region_that_missed_them():
         r.heal()
         is_in_sync(r, "after the cut")
         tap.is_(count(r["ap"], many), 0, "ap serves no deleted row")
-        tap.is_([count(r[name], ROWS) for name in ("eu", "us")], [1000, 1000], "the others pay none")
+        tap.is_((count(r["eu"], ROWS), count(r["us"], ROWS)), (1000, 1000), "the others pay none")
 
 
 def expiries_in_a_local_pool_end_no_session():
-    pools = "sessions prefix=session: level=all reserve=40% regions=writes\nlimits prefix=l: level=all\n"
+    pools = ("sessions prefix=session: level=all reserve=40% regions=writes\n"
+             "limits prefix=l: level=all\n")
     with Regions("eu", "us", nodes=2, pools=pools, memory_limit="16m", data_dirs=True) as r:
         sessions = keys_of(b"session:" + b"x" * 200, 9000)
         write(r["eu"], SESSIONS, b"x")
@@ -186,6 +223,8 @@ def flush_stays_at_home_where_a_region_says_so():
             tap.is_(r["us"].node(0).once(b"flush_all\r\n"), b"OK\r\n", "us is flushed")
             is_in_sync(r, "after it")
             tap.is_((count(r["eu"], SESSIONS), count(r["eu"], ROWS)), (1000, rows_left), line)
+            with r["eu"].conn() as c:
+                assert {c.ask(b"touch %s 900\r\n" % key) for key in SESSIONS} == {b"TOUCHED\r\n"}
             r["us"].node(0).once(b"delete_prefix session:1\r\n")
             is_in_sync(r, "after a deletion by prefix")
             tap.is_(count(r["eu"], SESSIONS), 889, "which travels")
@@ -222,21 +261,21 @@ def regions_recover_when_a_clock_is_right_again():
             is_in_sync(r, "at first")
             with open(clock, "r+b", buffering=0) as file:
                 os.pwrite(file.fileno(), struct.pack("=q", ahead), 0)
-                tap.ok(poll(lambda: all("its clock" in reason for name, other in (r.names, r.names[::-1])
-                                        for _, reason in r.states(name, other))), "both name it")
+                tap.ok(poll(lambda: all("its clock" in why for _, why in states(r))), "it is named")
                 write(r["us"], SESSIONS[:200] + ROWS, b"saved")
                 write(r["eu"], SESSIONS[:100] + ROWS, None)
                 write(r["us"], SESSIONS[100:200], None)
-                tap.ok(poll(lambda: not any(count(r[name], SESSIONS[:200] + ROWS) for name in r.names)),
+                tap.ok(poll(lambda: not any(count(r[n], SESSIONS[:200] + ROWS) for n in r.names)),
                        f"deletes travel while a clock is {ahead} s ahead")
                 write(r["us"], SESSIONS[200:300], b"us")
                 os.pwrite(file.fileno(), struct.pack("=q", 0), 0)
             tap.ok(poll(lambda: read(r["eu"], SESSIONS[200:300]) == read(r["us"], SESSIONS[200:300])
-                        and r.states("eu", "us") == r.states("us", "eu") == {("in_sync", "-")}),
+                        and states(r) == {("in_sync", "-")}),
                    "they are in sync once it is right", r.describe())
             for here, there in r.names, r.names[::-1]:
-                write(r[here], SESSIONS[200:300], here.encode() * 2)
-                tap.ok(poll(lambda h=here, t=there: set(read(r[t], SESSIONS[200:300])) == {h.encode() * 2}),
+                value = b"later in " + here.encode()
+                write(r[here], SESSIONS[200:300], value)
+                tap.ok(poll(lambda v=value, t=there: set(read(r[t], SESSIONS[200:300])) == {v}),
                        f"later writes of {here} win")
             tap.is_(count(r["eu"], SESSIONS[300:]), 700, "and no other session is lost")
 
@@ -283,6 +322,7 @@ def link_leaves_a_gateway_without_nodes():
 if __name__ == "__main__":
     program_exists()
     tap.run([returning_standby_costs_no_row, crash_loses_no_delete_and_costs_no_other_row,
+             power_cut_of_a_third_region_costs_the_others_no_row, two_crashes_at_once_are_reported,
              restarts_during_a_cut_lose_no_delete, region_that_is_added_again_costs_no_row,
              hot_keys_and_writes_crowd_out_no_delete,
              overflow_of_deletes_costs_only_the_region_that_missed_them,

@@ -5,7 +5,6 @@
  */
 #include "encoding/base64.h"
 #include "node/command/exec_impl.h"
-#include "node/replication/region_deletes.h"
 #include "node/replication/copies/replica_heat.h"
 #include "proto/meta.h"
 #include "types/limits.h"
@@ -338,7 +337,7 @@ exec_meta_delete(struct exec_ctx *x, const struct command *c, struct reply *r)
     /* A delete that leaves an empty value is a set to the replicas. */
     if (r->code == RPL_DONE && exec_has(c, 'x') && !exec_has(c, 'I') &&
         regions_carry(x->worker->node, c->key, POOL_REGIONS_DELETES)) {
-        region_deletes_share(x->worker, (struct region_entry){ .step = REGION_STEP_DELETE }, c->key,
+        replicate_delete_for_regions(x->worker, (struct region_entry){ .step = REGION_STEP_DELETE }, c->key,
                              c->key);
     }
     if (r->code == RPL_NOT_FOUND) {

@@ -9,7 +9,6 @@
 #include "base/num.h"
 #include "node/command/exec_impl.h"
 #include "node/core/regions.h"
-#include "node/replication/region_deletes.h"
 #include "proto/region_codec.h"
 #include "settings/region_list.h"
 #include "store/store_pools.h"
@@ -206,7 +205,7 @@ static void
 key_delete(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     if (c->meta.mode == REGION_VERB_DELETE) {
-        region_deletes_share(x->worker, arrival_of(c, REGION_STEP_AGAIN), c->key, c->key);
+        replicate_delete_for_regions(x->worker, arrival_of(c, REGION_STEP_AGAIN), c->key, c->key);
     }
     exec_delete(x, &(struct command){ .op = OP_DELETE, .key = c->key, .hash = c->hash }, r);
     r->code = RPL_DONE;
@@ -226,7 +225,7 @@ prefix_delete(struct worker *w, const struct command *c)
         return;
     }
     if (pool->regions == POOL_REGIONS_DELETES) {
-        region_deletes_share(w, e, prefix, c->key);
+        replicate_delete_for_regions(w, e, prefix, c->key);
     } else {
         e.version = version_is_skewed(w, c) ? store_flush_stamp(w->ctx, 0) : c->meta.new_cas;
         regions_queue(w, e, prefix);
@@ -245,7 +244,15 @@ status_reply(struct worker *w, const struct command *c, struct reply *r)
         return;
     }
     w->blob.len = 0;
-    r->code = region_codec_write_status(&w->blob, &status) ? RPL_BLOB : RPL_NO_MEMORY_STATS;
+    /* Release 0.5.0 knows no rival. It drops its queued flushes if a status says that it is not
+     * listed, but not for an error. */
+    bool is_written =
+        status.is_rival && cluster == NULL
+            ? buf_printf(&w->blob,
+                         "SERVER_ERROR the address for your region leads to another cluster\r\n")
+            : region_codec_write_status(&w->blob, &status);
+
+    r->code = is_written ? RPL_BLOB : RPL_NO_MEMORY_STATS;
     r->value = slice_of(w->blob.ptr, w->blob.len);
 }
 
@@ -315,6 +322,10 @@ exec_region_store(struct exec_ctx *x, const struct command *c, struct item **ite
 
     r->code = record.version != 0 ? RPL_DONE : RPL_META_VERSION;
     if (record.version == 0 || !pool_of(w, c->key, POOL_REGIONS_WRITES)) {
+        return;
+    }
+    /* A note on its removal would outdate the value in a region that has kept the flush out. */
+    if (store_has_flushed(w->node->store, c->key, record.version)) {
         return;
     }
     /* The sender may have missed a change that this region has had and lost. */

@@ -206,7 +206,7 @@ struct node {
     _Atomic usec_t        delivered_until; /* the last that a sync verdict knew, in any run */
     _Atomic usec_t        had_all_until; /* its last run had each write at level all until then */
     _Atomic uint64_t      restored_until; /* no record of an earlier run has a higher version */
-    _Atomic bool          has_cut_files;  /* that run has crashed, so they may lack its last writes */
+    _Atomic bool          has_cut_files;  /* that run crashed, so its last writes may be lost */
     _Atomic int64_t       copied_before_move; /* node_copied_bytes() when view.is_reshaping began */
     _Atomic uint64_t      missed[CLUSTER_PARTITIONS]; /* node/replication/missed_writes.h */
     struct key_filter    *missed_keys;                /* likewise */

@@ -26,70 +26,71 @@ digest_of(uint64_t value)
 
 /* Returns false if the fact has that value already. */
 static bool
-fact_set_locked(struct node *n, enum store_region_fact fact, uint64_t value, usec_t now)
+fact_set_locked(struct region_facts *f, struct store *s, enum store_region_fact fact,
+                uint64_t value, usec_t now)
 {
-    uint64_t have = store_region_fact(n->store, fact);
-    uint64_t version = num_max_u64(store_version_at(n->store, now), have + VALUE_MASK + 1);
+    uint64_t have = store_region_fact(s, fact);
+    uint64_t version = num_max_u64(store_version_at(s, now), have + VALUE_MASK + 1);
 
     if (((have ^ value) & VALUE_MASK) == 0) {
         return false;
     }
-    (void)store_raise_region_fact(n->store, fact, (version & ~VALUE_MASK) | (value & VALUE_MASK));
-    n->regions->log_at = 0;
+    (void)store_raise_region_fact(s, fact, (version & ~VALUE_MASK) | (value & VALUE_MASK));
+    f->log_at = 0;
     return true;
 }
 
 bool
-region_facts_add(struct worker *w, struct region_waiting waiting)
+region_facts_add(struct region_facts *f, struct worker *w, struct region_waiting waiting)
 {
-    struct node *n = w->node;
+    struct store *s = w->node->store;
+    bool has_regions = region_list_is_set(w->node->settings);
     uint32_t bits = bits_of(waiting);
 
-    if (store_region_marks(n->store).since == 0) {
+    if (store_region_marks(s).since == 0) {
         return false; /* it has never had other regions */
     }
     if (waiting.any & REGION_WAITING_OTHERS) {
-        (void)store_raise_region_fact(n->store, STORE_REGION_DELETED,
-                                      store_version_at(n->store, w->now));
+        (void)store_raise_region_fact(s, STORE_REGION_DELETED, store_version_at(s, w->now));
     }
-    if ((n->regions->fresh & bits) == bits && region_list_is_set(n->settings)) {
+    if ((f->fresh & bits) == bits && has_regions) {
         return false;
     }
-    spin_lock(&n->regions->lock);
-    uint64_t saved = store_region_fact(n->store, STORE_REGION_WAITING);
+    spin_lock(&f->lock);
+    uint64_t saved = store_region_fact(s, STORE_REGION_WAITING);
     bool has_changed = false;
 
-    if (region_list_is_set(n->settings)) {
-        n->regions->fresh |= bits;
-        has_changed = fact_set_locked(n, STORE_REGION_WAITING, saved | bits, w->now);
+    if (has_regions) {
+        f->fresh |= bits;
+        has_changed = fact_set_locked(f, s, STORE_REGION_WAITING, saved | bits, w->now);
     } else {
-        (void)fact_set_locked(n, STORE_REGION_NAMES, 0, w->now);
+        (void)fact_set_locked(f, s, STORE_REGION_NAMES, 0, w->now);
     }
-    spin_unlock(&n->regions->lock);
+    spin_unlock(&f->lock);
     return has_changed;
 }
 
 void
-region_facts_set(struct node *n, struct region_waiting waiting, uint64_t names, uint64_t born,
-                 usec_t now)
+region_facts_set(struct region_facts *f, struct store *s, const struct region_report_tail *own,
+                 uint64_t names, usec_t now)
 {
-    spin_lock(&n->regions->lock);
-    (void)fact_set_locked(n, STORE_REGION_WAITING, bits_of(waiting) | n->regions->fresh, now);
-    (void)fact_set_locked(n, STORE_REGION_NAMES, digest_of(names), now);
-    (void)fact_set_locked(n, STORE_REGION_BORN, digest_of(born), now);
-    n->regions->fresh = 0;
-    spin_unlock(&n->regions->lock);
+    spin_lock(&f->lock);
+    (void)fact_set_locked(f, s, STORE_REGION_WAITING, bits_of(own->waiting) | f->fresh, now);
+    (void)fact_set_locked(f, s, STORE_REGION_NAMES, digest_of(names), now);
+    (void)fact_set_locked(f, s, STORE_REGION_BORN, digest_of(own->born), now);
+    f->fresh = 0;
+    spin_unlock(&f->lock);
 }
 
 struct region_waiting
-region_facts_waiting(const struct node *n, uint64_t *ret_since)
+region_facts_waiting(const struct store *s, uint64_t *ret_since)
 {
-    *ret_since = store_region_fact(n->store, STORE_REGION_WAITING);
+    *ret_since = store_region_fact(s, STORE_REGION_WAITING);
     return waiting_of(*ret_since);
 }
 
 bool
-region_facts_match(const struct node *n, enum store_region_fact fact, uint64_t value)
+region_facts_match(const struct store *s, enum store_region_fact fact, uint64_t value)
 {
-    return ((store_region_fact(n->store, fact) ^ digest_of(value)) & VALUE_MASK) == 0;
+    return ((store_region_fact(s, fact) ^ digest_of(value)) & VALUE_MASK) == 0;
 }

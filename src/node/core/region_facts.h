@@ -3,25 +3,34 @@
  *
  * The queues are only in memory. After a restart, these facts tell whether deletes were lost with
  * them. A worker adds to the waiting regions before its delete is acknowledged, and only the agent
- * takes regions away. Each fact is a version, whose low bits hold a value that may change.
+ * takes regions away. Each fact is a version. Its low bits hold a value that may change.
  *
  * Any thread. Tested in t/sim/regions.c and t/scenarios/regions_faults.py.
  */
 #pragma once
-#include "node/core/regions.h"
+#include "base/spin.h"
 #include "store/store_replication.h"
+#include "types/region.h"
+
+struct worker;
+
+/* Starts zeroed. */
+struct region_facts {
+    struct spin lock;       /* a leaf */
+    _Atomic uint32_t fresh; /* the bits that workers have added since region_facts_set() */
+    _Atomic usec_t log_at;  /* when the facts and the marks are to be logged */
+};
 
 /* Notes a delete of a worker that is already in its inbox. Returns true if the fact
  * STORE_REGION_WAITING has changed, and is to be logged. */
-bool region_facts_add(struct worker *w, struct region_waiting waiting);
-/* Replaces the waiting regions by these, and by those that workers have added since the last call.
- * The agent has emptied the inboxes meanwhile. names: the digest of the regions. born: as in a
- * report. */
-void region_facts_set(struct node *n, struct region_waiting waiting, uint64_t names, uint64_t born,
-                      usec_t now);
+bool region_facts_add(struct region_facts *f, struct worker *w, struct region_waiting waiting);
+/* Replaces the waiting regions by those of `own`, and by those that workers have added since the
+ * last call. The agent has emptied the inboxes meanwhile. names: the digest of the regions. */
+void region_facts_set(struct region_facts *f, struct store *s, const struct region_report_tail *own,
+                      uint64_t names, usec_t now);
 
 /* Returns the waiting regions, and in *ret_since the version at which they last changed. */
-struct region_waiting region_facts_waiting(const struct node *n, uint64_t *ret_since);
+struct region_waiting region_facts_waiting(const struct store *s, uint64_t *ret_since);
 /* True if the fact STORE_REGION_NAMES or STORE_REGION_BORN was last set to this. A delete of a node
  * without regions clears the names. */
-bool region_facts_match(const struct node *n, enum store_region_fact fact, uint64_t value);
+bool region_facts_match(const struct store *s, enum store_region_fact fact, uint64_t value);

@@ -1,5 +1,4 @@
 #include "node/core/regions.h"
-#include "node/core/region_facts.h"
 #include "node/core/worker.h"
 #include "proto/region_codec.h"
 #include "settings/region_list.h"
@@ -109,7 +108,8 @@ prefix_queue(struct worker *w, const struct pools *p, struct slice prefix, struc
     } else if (pool != NULL) {
         e.version = 0;
         regions_queue(w, e, prefix);
-        (void)region_facts_add(w, (struct region_waiting){ .any = REGION_WAITING_OTHERS });
+        (void)region_facts_add(&w->node->regions->facts, w,
+                               (struct region_waiting){ .any = REGION_WAITING_OTHERS });
     }
 }
 
@@ -162,7 +162,8 @@ regions_check_scope(struct worker *w, uint64_t entry, const struct pool_tenant *
     w->node->regions->hidden_scopes |= pools;
     inbox_lose(w, region_list_is_set(w->node->settings) ? pools : 0);
     if (pools >> POOL_REGIONS_DELETES & 1) {
-        (void)region_facts_add(w, (struct region_waiting){ .any = REGION_WAITING_OTHERS });
+        (void)region_facts_add(&w->node->regions->facts, w,
+                               (struct region_waiting){ .any = REGION_WAITING_OTHERS });
     }
 }
 
@@ -252,7 +253,7 @@ regions_status(struct node *n, struct slice sender, const uint64_t *cluster, use
         /* A cluster that tells its identity has no node of release 0.5.0. */
         status.is_rival =
             row->cluster != 0 && (cluster == NULL || (*cluster != 0 && *cluster != row->cluster));
-        status.knows_sender = !status.is_rival || cluster != NULL;
+        status.knows_sender = true;
         status.sent = row->sent;
         status.checked = row->checked;
         status.dropped = row->dropped;
@@ -280,9 +281,9 @@ regions_rows(struct node *n, struct regions_row ret[REGIONS_MAX])
 bool
 regions_marks_are_due(struct node *n, usec_t now)
 {
-    if (now < n->regions->log_at || store_region_marks(n->store).since == 0) {
+    if (now < n->regions->facts.log_at || store_region_marks(n->store).since == 0) {
         return false;
     }
-    n->regions->log_at = now + LOG_EVERY;
+    n->regions->facts.log_at = now + LOG_EVERY;
     return true;
 }

@@ -7,6 +7,7 @@
  */
 #pragma once
 #include "node/core/node.h"
+#include "node/core/region_facts.h"
 #include "node/core/region_queue.h"
 #include "types/region.h"
 
@@ -65,8 +66,7 @@ struct regions {
     _Atomic usec_t declined_at;      /* a flush that stayed here last kept a value out; 0: never */
     _Atomic uint64_t view_seen;      /* the agent uses no earlier view; 0: there is no agent */
     _Atomic unsigned hidden_scopes; /* as inbox.lost: regions_check_scope() has met such prefixes */
-    _Atomic uint32_t fresh;         /* see region_facts.h */
-    _Atomic usec_t log_at;          /* when marks and facts are to be logged */
+    struct region_facts facts;
     struct regions_inbox inbox[NODE_WORKERS_MAX];
 };
 
@@ -79,7 +79,7 @@ size_t regions_queue_limit(const struct node *n);
 /* These run in the worker's thread, and have no effect on a node without regions. */
 void regions_queue(struct worker *w, struct region_entry e, struct slice key);
 /* Queues a client's change in a pool with regions=writes. Call it if regions_travel(). Returns true
- * if it is a delete in a pool with regions=deletes instead: node/replication/region_deletes.h.
+ * if it is a delete in a pool with regions=deletes instead: replicate_deletes.c.
  * is_miss: r is the tombstone of a write that has found no key. It is no delete. */
 bool regions_queue_change(struct worker *w, const struct store_record *r, bool is_miss);
 /* Queues the deletion of the keys with a prefix, which the store has applied. With an empty prefix,

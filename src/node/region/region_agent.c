@@ -19,7 +19,7 @@ struct region_agent {
     struct metrics metrics;                                 /* of ctx */
     char own[SETTINGS_TEXT_MAX], others[SETTINGS_TEXT_MAX]; /* the settings that it follows */
     struct region_link_context context;
-    struct region_marks_input in;
+    struct region_input in;
     struct region_marks marks;
     struct region_link link[REGIONS_MAX];
     struct region_compare compare[REGIONS_MAX];
@@ -43,7 +43,7 @@ region_agent_new(struct node *n)
     }
     memset(a, 0, sizeof *a);
     a->context = (struct region_link_context){ .node = n, .name = a->link[0].region.name };
-    a->in = (struct region_marks_input){ .node = n, .link = a->link, .backlog = &a->backlog };
+    a->in = (struct region_input){ .node = n, .link = a->link, .backlog = &a->backlog };
     region_backlog_init(&a->backlog, n);
     a->marks.own.mark = store_region_marks(n->store).mark;
     a->flush_due = INT64_MAX;
@@ -239,7 +239,7 @@ entry_route(struct region_agent *a, struct region_entry e, const char *key)
     /* Work from another region holds the mark at its sender's. With the as_of itself, marks would
      * lower each other forever. */
     e.stamp = e.stamp != 0
-                  ? region_marks_after(num_min_u64(e.stamp, a->in.clock), REGION_MARK_MARGIN)
+                  ? region_version_after(num_min_u64(e.stamp, a->in.clock), REGION_MARK_MARGIN)
                   : UINT64_MAX;
     e.stamp = num_min_u64(e.stamp, a->in.clock - 1);
     if (!stays && region_entry_is_delete(&e)) {
@@ -286,9 +286,8 @@ inboxes_drain(struct region_agent *a)
     lost |= a->context.now >= a->flush_due ? regions_flushed_pools(a->in.node, a->flush_due) : 0;
     a->flush_due = store_flush_due(a->ctx);
     region_marks_owe(&a->marks, lost != 0 ? REGION_OWES_LOSS : REGION_OWES_NOTHING);
-    region_backlog_drop(&a->marks, &a->in,
-                        (lost >> POOL_REGIONS_DELETES & 1 ? REGION_WAITING_OTHERS : 0) |
-                            (lost & REGIONS_LOST_REPEATS));
+    region_backlog_drop(&a->in, (lost >> POOL_REGIONS_DELETES & 1 ? REGION_WAITING_OTHERS : 0) |
+                                    (lost & REGIONS_LOST_REPEATS));
 }
 
 /* -- steps ------------------------------------------------------------------------------------- */
@@ -364,6 +363,10 @@ region_agent_step(struct region_agent *a, const struct view *v, usec_t now)
         comparisons_cancel(a);
     }
     a->context.mark = region_marks_as_of(&a->marks);
+    a->context.has_old_region = false;
+    for (unsigned i = 1; i < a->in.count; i++) {
+        a->context.has_old_region |= a->link[i].status_at != 0 && a->link[i].status.wall == 0;
+    }
     for (unsigned i = 0; a->marks.has_begun && i < a->in.count; i++) {
         has_more |= region_compare_step(&a->compare[i], &a->marks, &a->in, i, a->ctx);
         region_link_send(&a->link[i]);

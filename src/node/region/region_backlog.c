@@ -1,7 +1,5 @@
 #include "node/region/region_backlog.h"
-#include "node/core/region_facts.h"
-#include "node/region/region_link_status.h"
-#include "node/region/region_marks.h"
+#include "base/num.h"
 #include "store/store_replication.h"
 
 #define SAVE_EVERY (250 * USEC_PER_MSEC)
@@ -14,7 +12,7 @@ region_backlog_init(struct region_backlog *b, const struct node *n)
                                       store_region_fact(n->store, STORE_REGION_DELETED) };
     struct store_region_marks marks = store_region_marks(n->store);
 
-    b->restored = region_facts_waiting(n, &b->restored_at);
+    b->restored = region_facts_waiting(n->store, &b->restored_at);
     b->restored_at = num_max_u64(b->restored_at, num_max_u64(marks.mark, marks.since));
 }
 
@@ -25,12 +23,12 @@ dropped_raise(struct region_link *l, uint64_t version)
 }
 
 void
-region_backlog_drop(struct region_marks *m, const struct region_marks_input *in, unsigned links)
+region_backlog_drop(const struct region_input *in, unsigned links)
 {
     for (unsigned i = 0; i < in->count; i++) {
         if (links >> i & 1) {
             dropped_raise(&in->link[i], in->link[i].context->clock);
-            region_marks_owe(m, REGION_OWES_LOSS);
+            in->link[i].has_lost = true;
         }
     }
 }
@@ -38,7 +36,7 @@ region_backlog_drop(struct region_marks *m, const struct region_marks_input *in,
 /* -- the members ------------------------------------------------------------------------------- */
 
 void
-region_backlog_begin(const struct region_marks_input *in, bool has_old_member)
+region_backlog_begin(const struct region_input *in, bool has_old_member)
 {
     in->backlog->has_old_member = has_old_member;
     in->backlog->is_torn = 0;
@@ -63,13 +61,13 @@ index_in(const struct region_report *r, const struct region_link *l)
 
 /* The last report of a member that has crashed may lack its last deletes. */
 void
-region_backlog_member_ended(struct region_marks *m, const struct region_marks_input *in,
-                            const struct region_report *r)
+region_backlog_member_ended(const struct region_input *in, const struct region_report *r)
 {
     for (unsigned i = 0; i < in->count; i++) {
         struct region_link *l = &in->link[i];
         unsigned at = index_in(r, l);
 
+        in->backlog->ended |= (uint8_t)((r->tail.waiting.any >> at & 1) << i);
         if (!r->is_closed || (r->tail.waiting.any >> at & 1)) {
             l->sole_until = l->deletes_until;
         }
@@ -77,13 +75,13 @@ region_backlog_member_ended(struct region_marks *m, const struct region_marks_in
             dropped_raise(l, in->clock); /* the gap waits until that region is back */
             l->is_full = true;
         } else if (r->tail.waiting.sole >> at & 1) {
-            region_backlog_drop(m, in, 1u << i);
+            region_backlog_drop(in, 1u << i);
         }
     }
 }
 
 void
-region_backlog_member_runs(const struct region_marks_input *in, const struct region_report *r)
+region_backlog_member_runs(const struct region_input *in, const struct region_report *r)
 {
     struct region_backlog *b = in->backlog;
 
@@ -106,25 +104,28 @@ region_backlog_member_runs(const struct region_marks_input *in, const struct reg
 
 /* The replicas have sent what waited on this node, unless they have ended too. */
 static void
-restored_judge(struct region_marks *m, const struct region_marks_input *in)
+restored_judge(const struct region_input *in)
 {
     struct region_backlog *b = in->backlog;
     bool has_files = b->restored_at != 0;
-    bool is_first = has_files && !region_facts_match(in->node, STORE_REGION_BORN, b->born);
+    bool is_first = has_files && !region_facts_match(in->node->store, STORE_REGION_BORN, b->born);
     bool all_ended =
         is_first || (has_files && b->restored_at <= store_lost_removals(in->node->store));
     unsigned lost = all_ended ? b->restored.any : b->restored.sole;
-    bool has_names = region_facts_match(in->node, STORE_REGION_NAMES, in->names);
+    bool has_names = region_facts_match(in->node->store, STORE_REGION_NAMES, in->names);
     /* Its versions may have followed a faster clock than they do now. */
     uint64_t last_run_until =
-        region_marks_after(b->restored_at, in->node->settings->cluster.max_clock_ahead);
+        region_version_after(b->restored_at, in->node->settings->cluster.max_clock_ahead);
 
-    /* The bits are those of other regions, or repeats were to be passed on. */
-    if ((lost != 0 && !has_names) || ((lost & 1) != 0 && in->count > 2)) {
+    bool is_of_old_release = is_first && store_region_marks(in->node->store).mark != 0 &&
+                             store_region_fact(in->node->store, STORE_REGION_BORN) == 0;
+
+    /* The bits are those of other regions, or there are none. */
+    if ((lost != 0 && !has_names) || is_of_old_release) {
         lost = ALL_LINKS;
     }
     lost |= all_ended && in->node->has_cut_files;
-    region_backlog_drop(m, in, lost);
+    region_backlog_drop(in, lost);
     for (unsigned i = 0; i < in->count; i++) {
         dropped_raise(&in->link[i], lost >> i & 1 ? last_run_until : 0);
         dropped_raise(&in->link[i], i != 0 && is_first && !has_names ? b->restored_deleted : 0);
@@ -133,18 +134,16 @@ restored_judge(struct region_marks *m, const struct region_marks_input *in)
 }
 
 static void
-link_follow(struct region_marks *m, const struct region_marks_input *in, unsigned i)
+link_follow(const struct region_input *in, unsigned i, struct region_report_tail *tail)
 {
     struct region_link *l = &in->link[i];
-    struct region_report_tail *tail = &m->own.tail;
     uint64_t oldest = num_min_u64(in->clock, region_link_oldest_delete(l));
 
     if (l->has_other_cluster) {
         dropped_raise(l, store_region_fact(in->node->store, STORE_REGION_DELETED));
-        region_marks_owe(m, REGION_OWES_LOSS);
+        l->has_lost = true;
         l->has_other_cluster = false;
     }
-    l->reached = num_max_u64(l->reached, num_max_u64(in->backlog->reached, m->synced_until[i]));
     tail->tag[i] = region_list_tag(l->region.name);
     tail->dropped[i] = l->dropped;
     tail->cluster[i] = region_link_is_up(l) ? l->cluster : 0;
@@ -152,44 +151,56 @@ link_follow(struct region_marks *m, const struct region_marks_input *in, unsigne
     tail->waiting.sole |= (uint8_t)((l->sole_until >= oldest) << i);
 }
 
-void
-region_backlog_end(struct region_marks *m, const struct region_marks_input *in, bool is_quiet)
+/* Only the members know `dropped`, and all of them may end before that region has compared. */
+static void
+facts_save(const struct region_input *in, struct region_report_tail tail)
+{
+    for (unsigned i = 0; i < in->count; i++) {
+        tail.waiting.any |= (uint8_t)((in->link[i].dropped > in->link[i].reached) << i);
+    }
+    region_facts_set(&in->node->regions->facts, in->node->store, &tail, in->names, in->now);
+}
+
+struct region_report_tail
+region_backlog_end(const struct region_input *in, struct region_backlog_marks m)
 {
     struct region_backlog *b = in->backlog;
-    struct region_report_tail *tail = &m->own.tail;
 
-    b->born = b->born == 0 && m->has_begun ? in->clock : b->born;
-    b->reached = num_max_u64(b->reached, region_marks_as_of(m));
-    if (is_quiet && !b->is_judged) {
-        restored_judge(m, in);
+    b->born = b->born == 0 && m.has_begun ? in->clock : b->born;
+    b->reached = num_max_u64(b->reached, m.as_of);
+    /* All replicas of some keys have ended before any knew that it was the last. */
+    if (b->ended != 0 && store_lost_removals(in->node->store) > b->quiet_at) {
+        region_backlog_drop(in, b->ended);
+        b->ended = 0;
     }
-    *tail = (struct region_report_tail){ .born = b->born };
-    for (unsigned i = 0; i < in->count; i++) {
-        link_follow(m, in, i);
+    b->ended = m.is_quiet ? 0 : b->ended;
+    b->quiet_at = m.is_quiet ? in->clock : b->quiet_at;
+    if (m.is_quiet && !b->is_judged) {
+        restored_judge(in);
     }
-    if (!b->is_judged || in->now < b->save_at) {
-        return;
-    }
-    struct region_waiting saved = tail->waiting;
+    struct region_report_tail tail = { .born = b->born };
 
-    /* Only the members know `dropped`, and all of them may end before that region has compared. */
     for (unsigned i = 0; i < in->count; i++) {
-        saved.any |= (uint8_t)((in->link[i].dropped > in->link[i].reached) << i);
+        struct region_link *l = &in->link[i];
+
+        l->reached = num_max_u64(l->reached, num_max_u64(b->reached, m.synced_until[i]));
+        link_follow(in, i, &tail);
     }
-    region_facts_set(in->node, saved, in->names, b->born, in->now);
-    b->save_at = in->now + SAVE_EVERY;
+    if (b->is_judged && in->now >= b->save_at) {
+        facts_save(in, tail);
+        b->save_at = in->now + SAVE_EVERY;
+    }
+    return tail;
 }
 
 bool
-region_backlog_has_missed(const struct region_marks_input *in, unsigned link)
+region_backlog_has_missed(const struct region_input *in, unsigned link)
 {
     const struct region_link *l = &in->link[link];
-    bool has_missed =
-        in->link[0].dropped > in->link[0].reached || (link != 0 && l->status.dropped > l->reached);
 
-    /* Release 0.5.0 tells of no lost deletes, and any region may be the only one that has them. */
-    for (unsigned i = 1; link != 0 && i < in->count; i++) {
-        has_missed |= in->link[i].status_at != 0 && in->link[i].status.wall == 0;
+    if (in->link[0].dropped > in->link[0].reached) {
+        return true;
     }
-    return has_missed;
+    /* Release 0.5.0 tells of no lost deletes, and any region may be the only one that has them. */
+    return link != 0 && (l->status.dropped > l->reached || l->context->has_old_region);
 }

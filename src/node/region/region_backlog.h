@@ -21,16 +21,15 @@
  * Private to node/region/. Tested in t/sim/regions.c and t/scenarios/regions_apart.py.
  */
 #pragma once
-#include "node/region/region_link.h"
-
-struct region_marks;
-struct region_marks_input;
+#include "node/region/region_input.h"
 
 /* It outlasts changes of the regions. */
 struct region_backlog {
     struct region_waiting restored; /* by the files, until the node has judged that */
     uint64_t restored_at;           /* they have known the regions then; 0: there are none */
     uint64_t restored_deleted;      /* their deleted_until */
+    uint64_t quiet_at;              /* when all members were last quiet */
+    uint8_t ended;                  /* the links that waited for a member that has ended since */
     bool is_judged;
     bool has_old_member;
     uint8_t is_torn;  /* a bit for each link that reaches another cluster than a member's link */
@@ -39,20 +38,27 @@ struct region_backlog {
     usec_t save_at;
 };
 
+/* What the marks know in a step. */
+struct region_backlog_marks {
+    uint64_t as_of;
+    const uint64_t *synced_until; /* for each link */
+    bool has_begun;
+    bool is_quiet; /* all members are, and this one has begun */
+};
+
 /* Reads what the node's files have said. */
 void region_backlog_init(struct region_backlog *b, const struct node *n);
-/* Notes that the deletes so far may be lost for the links with these bits, and owes a gap. */
-void region_backlog_drop(struct region_marks *m, const struct region_marks_input *in,
-                         unsigned links);
+/* Notes that the deletes so far may be lost for the links with these bits, and asks for a gap. */
+void region_backlog_drop(const struct region_input *in, unsigned links);
 
 /* A step of the marks calls these in this order: first for the view, ... */
-void region_backlog_begin(const struct region_marks_input *in, bool has_old_member);
+void region_backlog_begin(const struct region_input *in, bool has_old_member);
 /* ... then for each other member, with its last report, ... */
-void region_backlog_member_ended(struct region_marks *m, const struct region_marks_input *in,
-                                 const struct region_report *r);
-void region_backlog_member_runs(const struct region_marks_input *in, const struct region_report *r);
-/* ... and last for the own report. is_quiet: all members are, and this one has begun. */
-void region_backlog_end(struct region_marks *m, const struct region_marks_input *in, bool is_quiet);
+void region_backlog_member_ended(const struct region_input *in, const struct region_report *r);
+void region_backlog_member_runs(const struct region_input *in, const struct region_report *r);
+/* ... and last for the own report, which it returns. */
+struct region_report_tail region_backlog_end(const struct region_input *in,
+                                             struct region_backlog_marks m);
 
 /* True if this node has to list its pools with regions=deletes to that link's region. */
-bool region_backlog_has_missed(const struct region_marks_input *in, unsigned link);
+bool region_backlog_has_missed(const struct region_input *in, unsigned link);

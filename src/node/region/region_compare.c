@@ -30,15 +30,14 @@ listing_add(void *arg, const struct store_record *r)
         (l->compare->pass == REGION_PASS_WRITES
              ? pool->regions == POOL_REGIONS_WRITES
              : pool->regions == POOL_REGIONS_DELETES &&
-                   r->version <= region_marks_after(l->compare->lost_until, pool->lag))) {
+                   r->version <= region_version_after(l->compare->lost_until, pool->lag))) {
         l->lacks_memory |= !region_link_list(l->link, &e, r->key.ptr);
     }
 }
 
 /* Returns false if the comparison has to pause. */
 static bool
-pace_allows(struct region_compare *c, const struct region_marks_input *in,
-            const struct region_link *l)
+pace_allows(struct region_compare *c, const struct region_input *in, const struct region_link *l)
 {
     uint64_t rate = settings_resync_rate(in->node->settings) / (in->count - 1);
 
@@ -56,7 +55,7 @@ pace_allows(struct region_compare *c, const struct region_marks_input *in,
 
 /* Returns true if there is more to list at once. */
 static bool
-pass_scan(struct region_compare *c, const struct region_marks_input *in, struct region_link *link,
+pass_scan(struct region_compare *c, const struct region_input *in, struct region_link *link,
           struct store_ctx *ctx)
 {
     struct listing l = { c, link, settings_pools(in->node->settings), false };
@@ -87,16 +86,16 @@ pass_scan(struct region_compare *c, const struct region_marks_input *in, struct 
 
 /* A status that has the gap also tells of the deletes that were lost with it. */
 static bool
-lag_has_ended(const struct region_compare *c, const struct region_marks_input *in, unsigned link,
+lag_has_ended(const struct region_compare *c, const struct region_input *in, unsigned link,
               usec_t lag)
 {
-    return in->now >= c->due_at && in->clock > region_marks_after(c->lost_until, lag) &&
+    return in->now >= c->due_at && in->clock > region_version_after(c->lost_until, lag) &&
            (link == 0 || in->link[link].status.gap >= c->gap);
 }
 
 bool
-region_compare_step(struct region_compare *c, struct region_marks *m,
-                    const struct region_marks_input *in, unsigned link, struct store_ctx *ctx)
+region_compare_step(struct region_compare *c, struct region_marks *m, const struct region_input *in,
+                    unsigned link, struct store_ctx *ctx)
 {
     const struct pools *p = settings_pools(in->node->settings);
     struct region_link *l = &in->link[link];

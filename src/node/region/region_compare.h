@@ -38,5 +38,5 @@ struct region_compare {
 /* Begins, continues or ends the comparison with one region. Returns true if there is more to list
  * at once. */
 bool region_compare_step(struct region_compare *c, struct region_marks *m,
-                         const struct region_marks_input *in, unsigned link, struct store_ctx *ctx);
+                         const struct region_input *in, unsigned link, struct store_ctx *ctx);
 unsigned region_compare_percent(const struct region_compare *c, const struct node *n);

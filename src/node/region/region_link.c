@@ -1,6 +1,5 @@
 #include "node/region/region_link.h"
 #include "base/num.h"
-#include "node/region/region_link_status.h"
 #include "proto/region_codec.h"
 #include "store/store_replication.h"
 

@@ -7,12 +7,13 @@
  * both connections to its node.
  *
  * Deletes have a queue of their own, so they go first, and writes cannot crowd them out. They also
- * go while the clocks differ. A queue keeps a key once. region_link_status.h decides what may go.
+ * go while the clocks differ. A queue keeps a key once. region_link_status.c decides what may go.
  *
  * Private to node/region/. Tested in t/sim/regions.c and t/fuzz/regions.c.
  */
 #pragma once
 #include "node/region/region_conn.h"
+#include "proto/region_codec.h"
 #include "settings/region_list.h"
 
 #define REGION_LINK_AWAY   (2 * USEC_PER_SEC) /* longer than a new connection takes */
@@ -41,7 +42,8 @@ struct region_link_context {
     usec_t now;
     uint64_t clock; /* now, as a version */
     uint64_t mark;
-    uint32_t cluster; /* the identity of the own one; 0: unknown */
+    uint32_t cluster;    /* the identity of the own one; 0: unknown */
+    bool has_old_region; /* the last status of some link was one of release 0.5.0 */
     uint64_t conn_numbers;
 };
 
@@ -81,7 +83,7 @@ struct region_link {
     uint64_t asked_clock;
     uint64_t unlisted_until; /* the region has not listed this one then, and gets no older flush */
     uint64_t skewed_until;   /* the versions of earlier changes may mean nothing there */
-    uint32_t cluster;        /* the identity in the last status that was accepted */
+    uint32_t cluster;        /* the identity in the last status with that name */
     bool has_other_cluster;  /* that has changed; the agent clears it */
     usec_t rival_since;      /* another cluster has asked under that name since then; 0: none */
     uint64_t received_until; /* status.sent, but not ahead by this node's clock; 0: unknown */
@@ -120,6 +122,18 @@ uint64_t region_link_queued(const struct region_link *l);
 uint64_t region_link_oldest(const struct region_link *l);
 /* The same for the deletes alone. */
 uint64_t region_link_oldest_delete(const struct region_link *l);
+
+/* region_link_status.c */
+
+/* Takes the reply to the question about the status. */
+void region_link_status_take(struct region_link *l, enum region_reply_kind kind,
+                             const struct region_reply *r);
+/* Notes why there is no status. what: REGION_REFUSED or REGION_UNREACHABLE. */
+PRINTF(3, 4)
+void region_link_status_fail(struct region_link *l, enum region_state what, const char *format,
+                             ...);
+/* Replaces the connection unless it is new. A load balancer may then choose another server. */
+void region_link_status_redial(struct region_link *l);
 
 static inline bool
 region_link_is_own(const struct region_link *l)

@@ -1,6 +1,15 @@
-#include "node/region/region_link_status.h"
+/*
+ * region_link_status.c - judges a region's status, and so decides what its link may send.
+ *
+ * Clocks are compared by the time of day. After a fast clock was set right, the versions of its
+ * region stay ahead for a while, and this node's versions follow them, as within a cluster
+ * (node/core/clock_skew.h).
+ *
+ * Tested in t/scenarios/regions_faults.py and t/fuzz/regions.c.
+ */
 #include "base/num.h"
 #include "encoding/sanitize.h"
+#include "node/region/region_link.h"
 #include "store/store.h"
 #include "store/store_replication.h"
 
@@ -42,7 +51,8 @@ clock_offset(const struct region_link *l, uint64_t clock, usec_t from, usec_t un
     return limit == 0 ? 0 : ahead > limit ? ahead : behind > limit ? -behind : 0;
 }
 
-/* Returns how far the region's clock is off, or 0. Follows its versions if only those are ahead. */
+/* Returns how far the region's clock is off, or 0. Follows its versions if only those are ahead,
+ * unless a region of release 0.5.0 would then refuse this one. */
 static usec_t
 clocks_compare(struct region_link *l, const struct region_status *s)
 {
@@ -52,9 +62,10 @@ clocks_compare(struct region_link *l, const struct region_status *s)
         num_max_u64(num_max_u64(s->clock, s->mark), num_max_u64(s->gap, s->lost_until));
     usec_t by_versions =
         clock_offset(l, highest, store_time_of(l->asked_clock), store_time_of(c->clock));
-    usec_t off = s->wall == 0 ? by_versions
-                              : clock_offset(l, s->wall, store_wall(store, l->asked_at),
-                                             store_wall(store, c->now));
+    bool may_follow = s->wall != 0 && !(c->has_old_region && by_versions > 0);
+    usec_t off = !may_follow ? by_versions
+                             : clock_offset(l, s->wall, store_wall(store, l->asked_at),
+                                            store_wall(store, c->now));
 
     if (off == 0 && by_versions > 0) {
         store_accept(store, highest, c->now);
@@ -76,8 +87,6 @@ status_accept(struct region_link *l, const struct region_status *s)
     l->is_accepted = l->has_news = true;
     l->trouble = REGION_UNKNOWN;
     l->status_at = now;
-    l->has_other_cluster |= l->cluster != 0 && s->cluster != 0 && l->cluster != s->cluster;
-    l->cluster = s->cluster != 0 || s->wall == 0 ? s->cluster : l->cluster;
     l->received_until = s->sent > ahead ? s->sent - ahead : l->received_until;
     l->clock_behind =
         store_time_of(l->asked_clock) - store_time_of(num_min_u64(s->clock, l->asked_clock));
@@ -85,6 +94,13 @@ status_accept(struct region_link *l, const struct region_status *s)
     if (l->round_trip_min == 0 || l->round_trip < l->round_trip_min) {
         l->round_trip_min = l->round_trip;
     }
+}
+
+static void
+cluster_note(struct region_link *l, const struct region_status *s)
+{
+    l->has_other_cluster |= l->cluster != 0 && s->cluster != 0 && l->cluster != s->cluster;
+    l->cluster = s->cluster != 0 || s->wall == 0 ? s->cluster : l->cluster;
 }
 
 /* Returns false if the status is not from that region, or not for this cluster. */
@@ -108,9 +124,11 @@ status_fits(struct region_link *l, const struct region_status *s)
                                 "its setting regions lacks %s, or its gateway has a key_prefix",
                                 own);
     } else if (s->is_rival) {
+        cluster_note(l, s); /* each may know only an earlier identity of the other */
         region_link_status_fail(l, REGION_REFUSED, "its address for %s leads to another cluster",
                                 own);
     } else {
+        cluster_note(l, s);
         return true;
     }
     return false;

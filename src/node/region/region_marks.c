@@ -26,7 +26,7 @@ region_marks_owe(struct region_marks *m, enum region_debt debt)
 
 /* The own region's queue takes the repeats, which pile up for a whole lag in any case. */
 size_t
-region_marks_queue_limit(const struct region_marks_input *in, unsigned link)
+region_marks_queue_limit(const struct region_input *in, unsigned link)
 {
     size_t limit = regions_queue_limit(in->node);
 
@@ -63,7 +63,7 @@ view_has_old_member(const struct view *v)
 }
 
 static void
-member_follow_locked(struct region_marks *m, const struct region_marks_input *in,
+member_follow_locked(struct region_marks *m, const struct region_input *in,
                      const struct view_node *n)
 {
     struct buf *table = &in->node->regions->members;
@@ -87,7 +87,7 @@ member_follow_locked(struct region_marks *m, const struct region_marks_input *in
                          at->is_out && at->run != now.run ? REGION_OWES_RETURN : REGION_OWES_LOSS);
     }
     if (!at->is_out && (at->run != now.run || now.is_out)) {
-        region_backlog_member_ended(m, in, &at->report);
+        region_backlog_member_ended(in, &at->report);
     }
     if (at->run == now.run && (now.is_out || !at->is_out)) {
         now.report = at->report;
@@ -111,7 +111,7 @@ report_add(struct region_report *sum, const struct region_report *r, unsigned co
 
 /* Follows the view, and returns the sum of the other members' reports. */
 static struct region_report
-members_sum(struct region_marks *m, const struct region_marks_input *in)
+members_sum(struct region_marks *m, const struct region_input *in)
 {
     struct region_report sum = { .digest = m->own.digest,
                                  .layout = m->own.layout,
@@ -149,7 +149,7 @@ members_sum(struct region_marks *m, const struct region_marks_input *in)
         } else if (!member->is_out) {
             region_marks_owe(m,
                              member_has_closed(m, member) ? REGION_OWES_NOTHING : REGION_OWES_LOSS);
-            region_backlog_member_ended(m, in, &member->report);
+            region_backlog_member_ended(in, &member->report);
         }
         if (member->is_known) {
             member->is_known = false;
@@ -173,7 +173,7 @@ layout_of(const struct view *v)
 }
 
 static bool
-node_is_quiet(const struct region_marks_input *in)
+node_is_quiet(const struct region_input *in)
 {
     const struct view *v = in->view;
 
@@ -193,7 +193,7 @@ node_is_quiet(const struct region_marks_input *in)
 /* Without a running member that knows of a gap, no process has seen how the last runs ended. A node
  * with files from before the last gap may have changes in them that the gap has lost. */
 static void
-marks_begin(struct region_marks *m, const struct region_marks_input *in,
+marks_begin(struct region_marks *m, const struct region_input *in,
             const struct region_report *others)
 {
     uint64_t restored = m->own.mark != 0 ? atomic_load(&in->node->restored_until) : 0;
@@ -210,7 +210,7 @@ marks_begin(struct region_marks *m, const struct region_marks_input *in,
 }
 
 static void
-link_take_news(struct region_marks *m, const struct region_marks_input *in, unsigned i)
+link_take_news(struct region_marks *m, const struct region_input *in, unsigned i)
 {
     struct region_link *l = &in->link[i];
 
@@ -242,7 +242,7 @@ link_take_news(struct region_marks *m, const struct region_marks_input *in, unsi
 }
 
 static void
-gap_declare(struct region_marks *m, const struct region_marks_input *in)
+gap_declare(struct region_marks *m, const struct region_input *in)
 {
     m->own.gap = m->declared = num_max_u64(m->own.gap, num_max_u64(in->clock, m->own.mark)) + 1;
     m->declared_at = in->now;
@@ -255,7 +255,7 @@ gap_declare(struct region_marks *m, const struct region_marks_input *in)
 
 /* Sets sent and checked in the own report, and in the sum of all. */
 static void
-progress_sum(struct region_marks *m, const struct region_marks_input *in, struct region_report sum)
+progress_sum(struct region_marks *m, const struct region_input *in, struct region_report sum)
 {
     for (unsigned i = 0; i < in->count; i++) {
         bool holds = m->debt != REGION_OWES_NOTHING || in->link[i].is_full ||
@@ -291,7 +291,7 @@ region_marks_lag(const struct pools *p, enum pool_regions way)
 }
 
 bool
-region_marks_agree(const struct region_marks_input *in, unsigned link)
+region_marks_agree(const struct region_input *in, unsigned link)
 {
     const struct region_status *s = &in->link[link].status;
 
@@ -299,8 +299,7 @@ region_marks_agree(const struct region_marks_input *in, unsigned link)
 }
 
 bool
-region_marks_are_level(const struct region_marks *m, const struct region_marks_input *in,
-                       unsigned link)
+region_marks_are_level(const struct region_marks *m, const struct region_input *in, unsigned link)
 {
     uint64_t checked = num_min_u64(m->checked[0], m->checked[link]);
 
@@ -311,7 +310,7 @@ region_marks_are_level(const struct region_marks *m, const struct region_marks_i
 }
 
 static void
-mark_move(struct region_marks *m, const struct region_marks_input *in)
+mark_move(struct region_marks *m, const struct region_input *in)
 {
     uint64_t synced = UINT64_MAX, lowest = m->all.mark, hold = UINT64_MAX, unlisted = UINT64_MAX;
     bool advances = m->lacking == 0 && !m->is_moved;
@@ -343,7 +342,7 @@ mark_move(struct region_marks *m, const struct region_marks_input *in)
 }
 
 bool
-region_marks_step(struct region_marks *m, const struct region_marks_input *in)
+region_marks_step(struct region_marks *m, const struct region_input *in)
 {
     uint64_t layout = layout_of(in->view), skew;
     bool has_moved = layout != m->own.layout;
@@ -365,12 +364,14 @@ region_marks_step(struct region_marks *m, const struct region_marks_input *in)
         m->own.gap = num_max_u64(m->own.gap, others.gap);
         m->own.lost_until = num_max_u64(m->own.lost_until, others.lost_until);
     }
+    bool is_quiet = m->has_begun && m->lacking == 0 && others.is_quiet && m->own.is_quiet;
+    struct region_backlog_marks known = { region_marks_as_of(m), m->synced_until, m->has_begun,
+                                          is_quiet };
+
+    m->own.tail = region_backlog_end(in, known);
     for (unsigned i = 0; i < in->count; i++) {
         link_take_news(m, in, i);
     }
-    bool is_quiet = m->has_begun && m->lacking == 0 && others.is_quiet && m->own.is_quiet;
-
-    region_backlog_end(m, in, is_quiet);
     if (is_quiet && m->debt != REGION_OWES_NOTHING) {
         gap_declare(m, in);
     }
@@ -385,7 +386,7 @@ region_marks_step(struct region_marks *m, const struct region_marks_input *in)
 }
 
 struct region_status
-region_marks_status(const struct region_marks *m, const struct region_marks_input *in)
+region_marks_status(const struct region_marks *m, const struct region_input *in)
 {
     struct region_status s = { .names = in->names,
                                .pools = in->pools,

@@ -28,9 +28,6 @@
 #pragma once
 #include "base/num.h"
 #include "node/region/region_backlog.h"
-#include "store/store_replication.h"
-
-struct view;
 
 enum region_debt {
     REGION_OWES_NOTHING,
@@ -54,41 +51,22 @@ struct region_marks {
     bool is_moved;    /* the members have changed, and have not been quiet since */
 };
 
-/* What a step needs. */
-struct region_marks_input {
-    struct node *node;
-    const struct view *view;
-    struct region_link *link; /* the own region first */
-    struct region_backlog *backlog;
-    unsigned count;
-    uint64_t names, pools; /* digests */
-    uint64_t clock;        /* all earlier changes are in the queues of the links */
-    usec_t now;
-    usec_t repeats_lost_at; /* when a delete last found no room for its repeat; 0: never */
-};
-
 void region_marks_owe(struct region_marks *m, enum region_debt debt);
 /* Takes the news of members and regions. Returns true if the members have changed. */
-bool region_marks_step(struct region_marks *m, const struct region_marks_input *in);
+bool region_marks_step(struct region_marks *m, const struct region_input *in);
 /* Returns the longest lag of the pools that travel in that way; -1 if there is none. */
 usec_t region_marks_lag(const struct pools *p, enum pool_regions way);
 /* True if the link's region has the same regions and pools as this node. */
-bool region_marks_agree(const struct region_marks_input *in, unsigned link);
+bool region_marks_agree(const struct region_input *in, unsigned link);
 /* True if neither side of the link has to compare. */
-bool region_marks_are_level(const struct region_marks *m, const struct region_marks_input *in,
+bool region_marks_are_level(const struct region_marks *m, const struct region_input *in,
                             unsigned link);
 /* Returns what this region tells the others. */
 struct region_status region_marks_status(const struct region_marks *m,
-                                         const struct region_marks_input *in);
+                                         const struct region_input *in);
 
 /* Returns the bytes that each queue of a link may take. */
-size_t region_marks_queue_limit(const struct region_marks_input *in, unsigned link);
-
-static inline uint64_t
-region_marks_after(uint64_t version, usec_t time)
-{
-    return store_version_of_time(store_time_of(version) + time);
-}
+size_t region_marks_queue_limit(const struct region_input *in, unsigned link);
 
 /* Returns the version up to which this node's records reflect the changes of all regions. */
 static inline uint64_t

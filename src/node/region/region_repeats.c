@@ -14,7 +14,7 @@ repeat_is_queued(struct region_queue *q, const struct region_entry *e, const cha
 
 /* Among the repeats, the version is the stamp that the delete has had in its own region. */
 void
-region_repeats_add(struct region_repeats *r, struct region_marks_input *in, struct region_entry e,
+region_repeats_add(struct region_repeats *r, struct region_input *in, struct region_entry e,
                    const char *key)
 {
     const struct pools *p = settings_pools(in->node->settings);
@@ -30,10 +30,10 @@ region_repeats_add(struct region_repeats *r, struct region_marks_input *in, stru
 
     e.step = e.step == REGION_STEP_DELETE || e.step == REGION_STEP_AGAIN ? REGION_STEP_AGAIN
                                                                          : REGION_STEP_WALK;
-    e.version = region_marks_after(e.stamp, REGION_MARK_MARGIN);
+    e.version = region_version_after(e.stamp, REGION_MARK_MARGIN);
     e.stamp = (uint64_t)(in->now + pool->lag);
     own->deletes_until =
-        num_max_u64(own->deletes_until, region_marks_after(own->context->clock, pool->lag));
+        num_max_u64(own->deletes_until, region_version_after(own->context->clock, pool->lag));
     own->sole_until = e.options & REGION_ENTRY_SOLE ? own->deletes_until : own->sole_until;
     if (repeat_is_queued(q, &e, key)) {
         return;
@@ -48,7 +48,7 @@ region_repeats_add(struct region_repeats *r, struct region_marks_input *in, stru
 }
 
 static void
-repeat_release(const struct region_marks_input *in, struct region_entry e, const char *key)
+repeat_release(const struct region_input *in, struct region_entry e, const char *key)
 {
     bool is_due = e.stamp <= (uint64_t)in->now;
     uint64_t deleted_at = e.version;
@@ -74,8 +74,7 @@ repeat_release(const struct region_marks_input *in, struct region_entry e, const
 }
 
 void
-region_repeats_release(struct region_repeats *r, const struct region_marks_input *in,
-                       bool hands_over)
+region_repeats_release(struct region_repeats *r, const struct region_input *in, bool hands_over)
 {
     struct region_entry e;
 

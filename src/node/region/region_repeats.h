@@ -3,7 +3,7 @@
  *
  * Each region repeats the deletes that it has got, so no cut delays that. It repeats its own only
  * with repeat=everywhere. The deleting region may lose its queues while a third region still lacks
- * a delete. So a repeat also passes the delete on to each region whose mark has not passed it yet.
+ * a delete. So a repeat also passes the delete on to each region with a mark before it.
  *
  * Private to node/region/. Tested in t/sim/regions.c.
  */
@@ -17,10 +17,10 @@ struct region_repeats {
 };
 
 /* Takes an entry from an inbox, if it is a delete that this region repeats. */
-void region_repeats_add(struct region_repeats *r, struct region_marks_input *in,
-                        struct region_entry e, const char *key);
+void region_repeats_add(struct region_repeats *r, struct region_input *in, struct region_entry e,
+                        const char *key);
 /* Gives the links the repeats that are due. hands_over: the node stops, so the new primaries are to
  * repeat all the others. */
-void region_repeats_release(struct region_repeats *r, const struct region_marks_input *in,
+void region_repeats_release(struct region_repeats *r, const struct region_input *in,
                             bool hands_over);
 void region_repeats_fini(struct region_repeats *r);

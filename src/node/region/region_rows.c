@@ -18,7 +18,7 @@ row_say(struct regions_row *row, enum region_state state, const char *reason)
 }
 
 static enum region_state
-state_of(const struct region_marks *m, const struct region_marks_input *in, unsigned link,
+state_of(const struct region_marks *m, const struct region_input *in, unsigned link,
          struct regions_row *row)
 {
     const struct region_link *l = &in->link[link];
@@ -63,7 +63,7 @@ state_of(const struct region_marks *m, const struct region_marks_input *in, unsi
 }
 
 struct regions_row
-region_rows_make(const struct region_marks *m, const struct region_marks_input *in, unsigned link,
+region_rows_make(const struct region_marks *m, const struct region_input *in, unsigned link,
                  const struct region_compare *c)
 {
     const struct region_link *l = &in->link[link];

@@ -6,6 +6,5 @@
 #pragma once
 #include "node/region/region_compare.h"
 
-struct regions_row region_rows_make(const struct region_marks *m,
-                                    const struct region_marks_input *in, unsigned link,
-                                    const struct region_compare *c);
+struct regions_row region_rows_make(const struct region_marks *m, const struct region_input *in,
+                                    unsigned link, const struct region_compare *c);

@@ -3,7 +3,6 @@
 #include "node/core/upload.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/record_drop.h"
-#include "node/replication/region_deletes.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
 #include "node/replication/resync/handoff.h"
@@ -444,7 +443,7 @@ static void
 note_take(struct worker *w, struct record *r, uint64_t limit)
 {
     if (record_is_region_delete(r)) {
-        region_deletes_take(w, r);
+        replicate_take_region_delete(w, r);
     } else {
         r->version = r->version < limit ? r->version : limit;
         record_drop_note_miss(w, r);

@@ -9,7 +9,6 @@
 #include "node/replication/missed_writes.h"
 #include "node/replication/replica_wait.h"
 #include "node/replication/record_drop.h"
-#include "node/replication/region_deletes.h"
 #include "node/replication/request_dedup.h"
 #include "node/replication/resync/handoff.h"
 #include "node/replication/resync/stand_in.h"
@@ -248,7 +247,9 @@ send_to_replicas(struct exec_ctx *x, const struct store_txn *t, const struct sto
 
     if (regions_travel(w->node) && x->acks.origin != EXEC_OF_REGION &&
         regions_queue_change(w, record, x->acks.origin == EXEC_OF_MISS)) {
-        region_deletes_share(w, (struct region_entry){ .step = REGION_STEP_DELETE }, t->key, t->key);
+        struct region_entry delete = { .step = REGION_STEP_DELETE };
+
+        replicate_delete_for_regions(w, delete, t->key, t->key);
     }
     r.request = x->request;
     r.known = is_touch;

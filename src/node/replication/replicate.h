@@ -111,3 +111,15 @@ void replicate_resend(struct link *l, struct request *r);
 void replicate_expire(struct link *l, struct request *r, usec_t now);
 /* Another node has merged a frame of records, or refused it. */
 void replicate_acked(struct link *l, const struct peer_frame *f);
+
+/* replicate_deletes.c */
+
+/*
+ * Queues the entry here and at the replicas of `home`, which is the key of the command. Its step is
+ * DELETE for a client's delete, AGAIN for one that has arrived, or WALK for a prefix that has. Call
+ * it before the tombstone is replicated, so that one acknowledgement covers both.
+ */
+void replicate_delete_for_regions(struct worker *w, struct region_entry e, struct slice key,
+                          struct slice home);
+/* Takes a record of record_is_region_delete(). */
+void replicate_take_region_delete(struct worker *w, const struct record *r);

@@ -12,29 +12,19 @@
                                                 */
 #define FACT_HASH UINT64_C(0x52474e4641435400) /* plus enum store_region_fact */
 
-/* Returns NULL if out of memory. The first table then decides. */
-static struct removals *
-table_make(struct store *s, uint64_t now)
+/* Without memory for it, the first table decides. */
+static void
+table_make(struct store *s)
 {
-    struct removals *have = s->regions.table;
+    bool is_needed = s->regions.table == NULL && s->removals.count != 0;
+    struct removals *made = is_needed ? calloc(1, sizeof *made) : NULL;
+    struct removals *none = NULL;
 
-    if (have != NULL || s->removals.count == 0) {
-        return have;
-    }
-    struct removals *made = calloc(1, sizeof *made);
-
-    if (made != NULL && removals_init(made, num_min_u64(s->config.memory_limit, MEMORY_MAX)) &&
-        atomic_compare_exchange_strong(&s->regions.table, &have, made)) {
-        return made;
-    }
-    if (made != NULL) {
+    if (made != NULL && !(removals_init(made, num_min_u64(s->config.memory_limit, MEMORY_MAX)) &&
+                          atomic_compare_exchange_strong(&s->regions.table, &none, made))) {
         removals_fini(made);
         free(made);
     }
-    if (have == NULL) {
-        store_raise(&s->regions.unsorted_until, now);
-    }
-    return have;
 }
 
 void
@@ -65,7 +55,11 @@ region_notes_set_pools(struct store *s, const struct pools *p)
     struct region_notes *r = &s->regions;
     const struct pools *last = r->pools[0];
 
-    if (pools_have_writes(p, false)) {
+    if (!pools_have_writes(p, false)) {
+        return;
+    }
+    table_make(s);
+    if (r->table != NULL) {
         r->pools[1] =
             last != NULL && last->regions_digest != p->regions_digest ? last : r->pools[1];
         r->pools[0] = p;
@@ -112,7 +106,7 @@ note_is_local(const struct region_notes *r, const struct removal_note *note)
 void
 region_notes_add(struct store *s, const struct removal_note *note, uint64_t now)
 {
-    struct removals *table = note->is_local ? NULL : table_make(s, now);
+    struct removals *table = note->is_local ? NULL : s->regions.table;
 
     if (table != NULL) {
         table->horizon = s->removals.horizon;
@@ -155,6 +149,7 @@ region_notes_take(struct store *s, const struct removal_note *note, bool is_resu
         return false;
     }
     word.scale = (uint8_t)(word.scale - SCALE_SHIFT);
+    table_make(s); /* the pools may not be known yet */
     region_notes_add(s, &word, now);
     return true;
 }
@@ -214,8 +209,7 @@ region_notes_narrow(struct store *s, struct slice key, uint64_t hash, struct rem
     if (p == NULL || p->pool[pools_id_of(p, key)].regions != POOL_REGIONS_WRITES) {
         return;
     }
-    struct removals_match here =
-        table != NULL ? removals_find(table, key, hash) : (struct removals_match){ 0 };
+    struct removals_match here = removals_find(table, key, hash);
 
     m->own = num_max_u64(here.own, num_min_u64(m->own, unsorted));
     m->learned = num_max_u64(here.learned, num_min_u64(m->learned, unsorted));

@@ -149,7 +149,7 @@ __typeof__(region_marks_step) __real_region_marks_step, __wrap_region_marks_step
 
 /* Watches what decides about comparisons. */
 bool
-__wrap_region_marks_step(struct region_marks *marks, const struct region_marks_input *in)
+__wrap_region_marks_step(struct region_marks *marks, const struct region_input *in)
 {
     bool has_moved = __real_region_marks_step(marks, in);
     struct machine *m = globe_machine_of(in->node->store);

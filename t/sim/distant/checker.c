@@ -214,6 +214,7 @@ checker_on_start(const struct machine *m)
     EACH_CALL (c) {
         if (c->saved & m->bit) {
             witness_add(c, m);
+            c->sent_since = 0; /* files do not pass another region's delete on */
         }
     }
 }
@@ -355,8 +356,9 @@ change_may_be_flushed(const struct call *c, const struct call *read)
 {
     bool stays = read->region->keeps_sessions && way_of(read->key) == WAY_WRITES;
 
-    EACH_OF (flush, stays && c->region != read->region ? book.last_flush : 0) {
-        if (flush->prefix[0] == '\0' && flush->ended + globe.skew > c->began &&
+    EACH_OF (flush, stays ? book.last_flush : 0) {
+        if (flush->prefix[0] == '\0' && flush->region != read->region &&
+            flush->ended + globe.skew > c->began &&
             (c->synced_at == 0 || c->synced_at > flush->began)) {
             return true;
         }

@@ -2,7 +2,6 @@
 #include "checker.h"
 #include "node/command/exec_impl.h"
 #include "node/region/region_backlog.h"
-#include "node/replication/region_deletes.h"
 #include "node/replication/replicate.h"
 #include "proto/region_codec.h"
 #include "store/store_replication.h"
@@ -206,18 +205,19 @@ __typeof__(region_backlog_has_missed) __real_region_backlog_has_missed,
     __wrap_region_backlog_has_missed;
 
 bool
-__wrap_region_backlog_has_missed(const struct region_marks_input *in, unsigned link)
+__wrap_region_backlog_has_missed(const struct region_input *in, unsigned link)
 {
     return mutant_current == MUTANT_ALL_PAY || __real_region_backlog_has_missed(in, link);
 }
 
-__typeof__(region_deletes_take) __real_region_deletes_take, __wrap_region_deletes_take;
+__typeof__(replicate_take_region_delete) __real_replicate_take_region_delete,
+    __wrap_replicate_take_region_delete;
 
 void
-__wrap_region_deletes_take(struct worker *w, const struct record *r)
+__wrap_replicate_take_region_delete(struct worker *w, const struct record *r)
 {
     if (mutant_current != MUTANT_UNSHARED) {
-        __real_region_deletes_take(w, r);
+        __real_replicate_take_region_delete(w, r);
     }
 }
 

@@ -1,5 +1,12 @@
-#include "node/replication/region_deletes.h"
-#include "node/core/region_facts.h"
+/*
+ * replicate_deletes.c - queues a delete in a pool with regions=deletes on each replica of its key.
+ *
+ * Nothing in the store tells of such a delete once the key is filled again, so a comparison cannot
+ * repair its loss without dropping other keys. Each replica therefore sends it to the other
+ * regions, and each repeats one that has arrived. One crash then loses none.
+ *
+ * Tested in t/sim/regions.c.
+ */
 #include "node/peer/peers.h"
 #include "node/replication/replicate.h"
 #include "node/wal/wal_buffer.h"
@@ -14,11 +21,10 @@ delete_queue(struct worker *w, struct region_entry e, struct slice key)
     bool is_own = e.step == REGION_STEP_DELETE;
     bool repeats = !is_own || (pool != NULL && pool->repeats_at_home);
     uint8_t regions = (uint8_t)((is_own ? REGION_WAITING_OTHERS : 0) | repeats);
+    struct region_waiting waiting = { regions, e.options & REGION_ENTRY_SOLE ? regions : 0 };
 
     regions_queue(w, e, key);
-    if (region_facts_add(
-            w, (struct region_waiting){ regions, e.options & REGION_ENTRY_SOLE ? regions : 0 }) &&
-        w->node->wal != NULL) {
+    if (region_facts_add(&w->node->regions->facts, w, waiting) && w->node->wal != NULL) {
         struct removal_note note = store_raise_region_fact(w->node->store, STORE_REGION_WAITING, 0);
 
         wal_buffer_put_removal(w->node->wal, w->index, &note);
@@ -55,7 +61,8 @@ replicas_tell(struct worker *w, const struct region_entry *e, struct slice key, 
 }
 
 void
-region_deletes_share(struct worker *w, struct region_entry e, struct slice key, struct slice home)
+replicate_delete_for_regions(struct worker *w, struct region_entry e, struct slice key,
+                             struct slice home)
 {
     if (w->view == NULL || !replicas_tell(w, &e, key, home)) {
         e.options |= REGION_ENTRY_SOLE;
@@ -64,7 +71,7 @@ region_deletes_share(struct worker *w, struct region_entry e, struct slice key, 
 }
 
 void
-region_deletes_take(struct worker *w, const struct record *r)
+replicate_take_region_delete(struct worker *w, const struct record *r)
 {
     struct region_entry e = { .step = (uint8_t)(r->client_flags >> STEP_SHIFT),
                               .stamp = r->version > 1 ? r->version : 0,
