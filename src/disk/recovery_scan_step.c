@@ -83,6 +83,18 @@ key_give(const struct recovery_scan *r, uint64_t hash, uint64_t version, uint16_
                                             .digest = digest, .hash = hash, .version = version });
 }
 
+/* Another region may have kept the flush out, and still lack this delete. */
+static void
+flushed_give(const struct recovery_scan *r, const struct record *record)
+{
+    const struct pools *p = r->config.pools;
+
+    if (record->tombstone && !record_is_touch(record) && p != NULL && p->has_regions &&
+        p->pool[pools_id_of(p, record->key)].regions == POOL_REGIONS_WRITES) {
+        key_give(r, hash_bytes(record->key.ptr, record->key.len), record->version, 0, 0);
+    }
+}
+
 static bool
 record_has_expired(const struct recovery_scan *r, const struct record *record)
 {
@@ -139,6 +151,7 @@ payload_give(const struct recovery_scan *r, enum file_kind kind, struct slice pa
         }
         newest = record->version > newest ? record->version : newest;
         if (record->version <= r->sum.flushed || record_has_deleted_prefix(r, record)) {
+            flushed_give(r, record);
             continue;
         }
         l.hashes[l.count] = hash_bytes(record->key.ptr, record->key.len);

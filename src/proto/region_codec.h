@@ -31,7 +31,8 @@ enum region_verb {
     REGION_VERB_DELETE = 'D', /* deletes the key now, and again after its pool's lag */
     REGION_VERB_AGAIN = 'A',  /* deletes it once */
     /* Deletes a pool's keys with this prefix, up to that version, or as DELETE without one. The key
-     * is ">" and the prefix, or a prefix of KEY_MAX bytes with the flag I. */
+     * is ">" and the prefix, or a prefix of KEY_MAX bytes with the flag I. NF: it is a flush, and
+     * the receiver keeps that pool with regions=writes. */
     REGION_VERB_PREFIX = 'P',
     REGION_VERB_STATUS = 'S', /* RG. The key is the sender's name */
     REGION_VERB_STORE = 'W',  /* stands for mw */

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/slice.h"
+#include "types/region.h"
 #include "types/removal_note.h"
 
 #include <stdbool.h>
@@ -419,14 +420,16 @@ void store_lower_region_since(struct store *s, uint64_t since);
 enum store_region_fact {
     STORE_REGION_DELETED,
     STORE_REGION_WAITING,
-    STORE_REGION_NAMES,
     STORE_REGION_BORN,
-    STORE_REGION_FACTS
+    STORE_REGION_TAG, /* the first of REGIONS_MAX */
+    STORE_REGION_FACTS = STORE_REGION_TAG + REGIONS_MAX
 };
 uint64_t store_region_fact(const struct store *s, enum store_region_fact fact);
 /* Returns the note for the log. */
 struct removal_note store_raise_region_fact(struct store *s, enum store_region_fact fact,
                                             uint64_t version);
+/* Notes a tombstone at once, for the records of other regions only. */
+void store_note_for_regions(struct store_ctx *c, const struct store_record *tombstone);
 /* Reports that a node of release 0.5.0 may have passed on removals up to this version. */
 void store_note_unsorted(struct store *s, uint64_t version);
 /* Keeps distinguishing the removals since this version, as if a node were away. UINT64_MAX: none

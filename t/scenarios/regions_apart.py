@@ -12,7 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import machines  # noqa: E402
 import tap  # noqa: E402
 from cluster import Cluster, poll  # noqa: E402
-from regions import Regions, keys_of, read, rows_of, write  # noqa: E402
+from regions import POOLS, Regions, keys_of, read, rows_of, write  # noqa: E402
 from server import program_exists  # noqa: E402
 
 SESSIONS, ROWS = keys_of(b"session:", 1000), keys_of(b"row:", 1000)
@@ -152,6 +152,50 @@ def region_that_is_added_again_costs_no_row():
                 "only that region pays for the deletes that it has missed")
 
 
+def removal_of_a_dead_region_by_restarts_costs_no_row():
+    with Regions("eu", "us", "ap", nodes=2, data_dirs=True) as r:
+        r["ap"].power_off()
+        for name in "eu", "us":
+            write(r[name], ROWS, b"row")
+        for name in "eu", "us":
+            for index in range(2):
+                write(r[name], keys_of(b"gone:", 50), None)
+                r[name].leave(index)
+                r[name].restart(index, regions=r.others(name, ("eu", "us")))
+                r[name].agree()
+                r[name].rest()
+        tap.ok(r.sync("eu", "us"), "in sync without it", r.describe())
+        tap.is_((count(r["eu"], ROWS), count(r["us"], ROWS)), (1000, 1000), "both have all rows")
+
+
+def deletes_outlast_a_slip_in_the_pools():
+    with Regions("eu", "us", nodes=2) as r:
+        fill_both(r)
+        r.set_pools("us", POOLS.replace("default regions=deletes lag=1s\n", ""))
+        tap.ok(poll(lambda: all("pools differ" in why for _, why in states(r))), "it is named")
+        write(r["eu"], ROWS[:200], None)
+        tap.ok(poll(lambda: all(rows_of(n)["us:queued"] == "0" for n in r.nodes(["eu"]))), "sent")
+        r.set_pools("us", POOLS)
+        is_in_sync(r, "after the repair")
+        tap.is_((count(r["us"], ROWS[:200]), count(r["eu"], ROWS)), (0, 800), "only us pays")
+
+
+def flush_hides_no_lost_delete():
+    with Regions("eu", "us", data_dirs=True) as r:
+        configure(r["eu"], "flush_enabled=no")
+        write(r["eu"], SESSIONS + ROWS, b"x")
+        is_in_sync(r, "at first")
+        r.cut("eu", "us")
+        write(r["us"], SESSIONS[:300] + ROWS[:300], None)
+        r["us"].node(0).once(b"flush_all\r\n")
+        r["us"].leave(0)
+        r["us"].restart(0)
+        r.heal()
+        is_in_sync(r, "after a restart has lost the queues")
+        tap.is_((count(r["eu"], SESSIONS[:300] + ROWS[:300]), count(r["eu"], SESSIONS[300:])),
+                (0, 700), "eu has the deletes, and its other sessions")
+
+
 def hot_keys_and_writes_crowd_out_no_delete():
     with Regions("eu", "us") as r:
         r.cut("eu", "us")
@@ -223,6 +267,7 @@ def flush_stays_at_home_where_a_region_says_so():
             tap.is_(r["us"].node(0).once(b"flush_all\r\n"), b"OK\r\n", "us is flushed")
             is_in_sync(r, "after it")
             tap.is_((count(r["eu"], SESSIONS), count(r["eu"], ROWS)), (1000, rows_left), line)
+            tap.ok(poll(lambda: "region_flushed" in findings(r["us"])), "us warns of its lack")
             with r["eu"].conn() as c:
                 assert {c.ask(b"touch %s 900\r\n" % key) for key in SESSIONS} == {b"TOUCHED\r\n"}
             r["us"].node(0).once(b"delete_prefix session:1\r\n")
@@ -324,7 +369,8 @@ if __name__ == "__main__":
     tap.run([returning_standby_costs_no_row, crash_loses_no_delete_and_costs_no_other_row,
              power_cut_of_a_third_region_costs_the_others_no_row, two_crashes_at_once_are_reported,
              restarts_during_a_cut_lose_no_delete, region_that_is_added_again_costs_no_row,
-             hot_keys_and_writes_crowd_out_no_delete,
+             removal_of_a_dead_region_by_restarts_costs_no_row, deletes_outlast_a_slip_in_the_pools,
+             flush_hides_no_lost_delete, hot_keys_and_writes_crowd_out_no_delete,
              overflow_of_deletes_costs_only_the_region_that_missed_them,
              expiries_in_a_local_pool_end_no_session, flush_stays_at_home_where_a_region_says_so,
              repeat_spares_the_deleting_region, regions_recover_when_a_clock_is_right_again,

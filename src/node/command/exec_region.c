@@ -114,10 +114,7 @@ absence_judge(const struct worker *w, const struct store_record *r)
 static enum reply_code
 judge_deletes(struct worker *w, const struct command *c)
 {
-    struct store_record probe = { .key = c->key,
-                                  .version = as_of(w, c),
-                                  .as_of = as_of(w, c),
-                                  .outlives_flushes = has_option(c, REGION_OPTION_NO_FLUSHES) };
+    struct store_record probe = { .key = c->key, .version = as_of(w, c), .as_of = as_of(w, c) };
     bool is_unchanged =
         record_find(w, c).version < probe.version && absence_judge(w, &probe) != STORE_PURGED;
 
@@ -212,24 +209,28 @@ key_delete(struct exec_ctx *x, const struct command *c, struct reply *r)
 }
 
 /* This node's agent carries it out, and holds the region's mark until it has. */
-static void
+static enum reply_code
 prefix_delete(struct worker *w, const struct command *c)
 {
     struct slice prefix = exec_has(c, 'I') ? c->key : slice_from(c->key, 1);
     struct region_entry e = arrival_of(c, REGION_STEP_WALK);
+    bool has_version = c->meta.new_cas != 0;
     const struct pool *pool =
-        pool_of(w, prefix, c->meta.new_cas != 0 ? POOL_REGIONS_WRITES : POOL_REGIONS_DELETES);
+        pool_of(w, prefix, has_version ? POOL_REGIONS_WRITES : POOL_REGIONS_DELETES);
 
-    if (pool == NULL ||
-        (has_option(c, REGION_OPTION_FLUSH) && !regions_take_flushes(w->node, pool))) {
-        return;
-    }
-    if (pool->regions == POOL_REGIONS_DELETES) {
-        replicate_delete_for_regions(w, e, prefix, c->key);
-    } else {
+    if (pool == NULL) {
+        if (!has_version) {
+            w->node->regions->has_ignored = true;
+        }
+    } else if (has_option(c, REGION_OPTION_FLUSH) && !regions_take_flushes(w->node, pool)) {
+        return has_version ? RPL_NOT_FOUND : RPL_DONE;
+    } else if (has_version) {
         e.version = version_is_skewed(w, c) ? store_flush_stamp(w->ctx, 0) : c->meta.new_cas;
         regions_queue(w, e, prefix);
+    } else {
+        replicate_delete_for_regions(w, e, prefix, c->key);
     }
+    return RPL_DONE;
 }
 
 static void
@@ -292,10 +293,12 @@ exec_region(struct exec_ctx *x, const struct command *c, struct reply *r)
     case REGION_VERB_AGAIN:
         if (is_of_deletes) {
             key_delete(x, c, r);
+        } else if (c->meta.mode == REGION_VERB_DELETE) {
+            w->node->regions->has_ignored = true;
         }
         break;
     case REGION_VERB_PREFIX:
-        prefix_delete(w, c);
+        r->code = prefix_delete(w, c);
         break;
     case REGION_VERB_STATUS:
         status_reply(w, c, r);
@@ -322,6 +325,10 @@ exec_region_store(struct exec_ctx *x, const struct command *c, struct item **ite
 
     r->code = record.version != 0 ? RPL_DONE : RPL_META_VERSION;
     if (record.version == 0 || !pool_of(w, c->key, POOL_REGIONS_WRITES)) {
+        return;
+    }
+    if (atomic_load_explicit(&w->node->regions->is_skewed, memory_order_relaxed)) {
+        r->code = RPL_META_VERSION; /* its expiry time means nothing by this clock */
         return;
     }
     /* A note on its removal would outdate the value in a region that has kept the flush out. */

@@ -40,6 +40,15 @@ fact_set_locked(struct region_facts *f, struct store *s, enum store_region_fact 
     return true;
 }
 
+static void
+tags_set_locked(struct region_facts *f, struct store *s, const uint16_t tag[REGIONS_MAX],
+                usec_t now)
+{
+    for (unsigned i = 1; i < REGIONS_MAX; i++) {
+        (void)fact_set_locked(f, s, STORE_REGION_TAG + i, tag[i], now);
+    }
+}
+
 bool
 region_facts_add(struct region_facts *f, struct worker *w, struct region_waiting waiting)
 {
@@ -64,7 +73,7 @@ region_facts_add(struct region_facts *f, struct worker *w, struct region_waiting
         f->fresh |= bits;
         has_changed = fact_set_locked(f, s, STORE_REGION_WAITING, saved | bits, w->now);
     } else {
-        (void)fact_set_locked(f, s, STORE_REGION_NAMES, 0, w->now);
+        tags_set_locked(f, s, (const uint16_t[REGIONS_MAX]){ 0 }, w->now);
     }
     spin_unlock(&f->lock);
     return has_changed;
@@ -72,12 +81,12 @@ region_facts_add(struct region_facts *f, struct worker *w, struct region_waiting
 
 void
 region_facts_set(struct region_facts *f, struct store *s, const struct region_report_tail *own,
-                 uint64_t names, usec_t now)
+                 usec_t now)
 {
     spin_lock(&f->lock);
     (void)fact_set_locked(f, s, STORE_REGION_WAITING, bits_of(own->waiting) | f->fresh, now);
-    (void)fact_set_locked(f, s, STORE_REGION_NAMES, digest_of(names), now);
     (void)fact_set_locked(f, s, STORE_REGION_BORN, digest_of(own->born), now);
+    tags_set_locked(f, s, own->tag, now);
     f->fresh = 0;
     spin_unlock(&f->lock);
 }
@@ -89,8 +98,19 @@ region_facts_waiting(const struct store *s, uint64_t *ret_since)
     return waiting_of(*ret_since);
 }
 
-bool
-region_facts_match(const struct store *s, enum store_region_fact fact, uint64_t value)
+unsigned
+region_facts_index(const struct store *s, uint16_t tag)
 {
-    return ((store_region_fact(s, fact) ^ digest_of(value)) & VALUE_MASK) == 0;
+    unsigned at = 1;
+
+    while (at < REGIONS_MAX && (store_region_fact(s, STORE_REGION_TAG + at) & VALUE_MASK) != tag) {
+        at++;
+    }
+    return at;
+}
+
+bool
+region_facts_were_born(const struct store *s, uint64_t born)
+{
+    return ((store_region_fact(s, STORE_REGION_BORN) ^ digest_of(born)) & VALUE_MASK) == 0;
 }

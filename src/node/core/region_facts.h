@@ -24,13 +24,14 @@ struct region_facts {
 /* Notes a delete of a worker that is already in its inbox. Returns true if the fact
  * STORE_REGION_WAITING has changed, and is to be logged. */
 bool region_facts_add(struct region_facts *f, struct worker *w, struct region_waiting waiting);
-/* Replaces the waiting regions by those of `own`, and by those that workers have added since the
- * last call. The agent has emptied the inboxes meanwhile. names: the digest of the regions. */
+/* Replaces the waiting regions by those of the node's report, and by those that workers have added
+ * since the last call. The agent has emptied the inboxes meanwhile. */
 void region_facts_set(struct region_facts *f, struct store *s, const struct region_report_tail *own,
-                      uint64_t names, usec_t now);
+                      usec_t now);
 
 /* Returns the waiting regions, and in *ret_since the version at which they last changed. */
 struct region_waiting region_facts_waiting(const struct store *s, uint64_t *ret_since);
-/* True if the fact STORE_REGION_NAMES or STORE_REGION_BORN was last set to this. A delete of a node
- * without regions clears the names. */
-bool region_facts_match(const struct store *s, enum store_region_fact fact, uint64_t value);
+/* Returns the bit of another region among those, or REGIONS_MAX if the node has not listed it. */
+unsigned region_facts_index(const struct store *s, uint16_t tag);
+/* True if the last report had that `born`. */
+bool region_facts_were_born(const struct store *s, uint64_t born);

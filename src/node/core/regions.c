@@ -79,6 +79,9 @@ regions_queue_change(struct worker *w, const struct store_record *r, bool is_mis
     if (pool == NULL || pool->regions == POOL_REGIONS_DELETES) {
         return pool != NULL && !is_miss && (is_gone || (r->stale && !r->win_sent));
     }
+    if (r->tombstone && !is_miss) {
+        store_note_for_regions(w->ctx, r); /* a flush would take the tombstone without a note */
+    }
     /* A touched value outranks a tombstone of its version. */
     regions_queue(w,
                   (struct region_entry){ .step = is_gone ? REGION_STEP_ERASE : REGION_STEP_READ,
@@ -167,17 +170,11 @@ regions_check_scope(struct worker *w, uint64_t entry, const struct pool_tenant *
     }
 }
 
-unsigned
-regions_flushed_pools(const struct node *n, usec_t due)
+const struct pool *
+regions_flushed_pool(const struct node *n, struct slice prefix, usec_t due)
 {
-    const struct pools *p = settings_pools(n->settings);
-    uint64_t version = store_version_at(n->store, due - USEC_PER_SEC);
-    unsigned pools = n->regions->hidden_scopes | pool_bit(prefix_deleted(n, p, SLICE(""), version));
-
-    for (unsigned i = 0; p != NULL && i < p->prefix_count; i++) {
-        pools |= pool_bit(prefix_deleted(n, p, p->prefix[i].bytes, version));
-    }
-    return pools;
+    return prefix_deleted(n, settings_pools(n->settings), prefix,
+                          store_version_at(n->store, due - USEC_PER_SEC));
 }
 
 bool

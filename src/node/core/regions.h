@@ -66,6 +66,8 @@ struct regions {
     _Atomic usec_t declined_at;      /* a flush that stayed here last kept a value out; 0: never */
     _Atomic uint64_t view_seen;      /* the agent uses no earlier view; 0: there is no agent */
     _Atomic unsigned hidden_scopes; /* as inbox.lost: regions_check_scope() has met such prefixes */
+    _Atomic bool has_ignored;       /* a delete has come for a pool that does not travel here */
+    _Atomic bool is_skewed;         /* this node's clock differs from those of all other regions */
     struct region_facts facts;
     struct regions_inbox inbox[NODE_WORKERS_MAX];
 };
@@ -90,9 +92,9 @@ void regions_queue_deletion(struct worker *w, struct slice prefix, uint64_t vers
  * tenant's rights, or NULL. */
 void regions_check_scope(struct worker *w, uint64_t entry, const struct pool_tenant *writer);
 
-/* Returns the kinds of pools, as inbox.lost, in which a delayed flush that was due at this time may
- * have deleted keys. Any thread. */
-unsigned regions_flushed_pools(const struct node *n, usec_t due);
+/* Returns the prefix's pool if that travels, and a delayed flush that was due at this time has
+ * emptied it. Any thread. */
+const struct pool *regions_flushed_pool(const struct node *n, struct slice prefix, usec_t due);
 /* True if a flush_all of another region empties the pool here. Any thread. */
 bool regions_take_flushes(const struct node *n, const struct pool *pool);
 

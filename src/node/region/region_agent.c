@@ -43,7 +43,7 @@ region_agent_new(struct node *n)
     }
     memset(a, 0, sizeof *a);
     a->context = (struct region_link_context){ .node = n, .name = a->link[0].region.name };
-    a->in = (struct region_input){ .node = n, .link = a->link, .backlog = &a->backlog };
+    a->in = (struct region_input){ .node = n, .link = a->link, .backlog = &a->backlog, .lag = -1 };
     region_backlog_init(&a->backlog, n);
     a->marks.own.mark = store_region_marks(n->store).mark;
     a->flush_due = INT64_MAX;
@@ -215,6 +215,7 @@ settings_follow(struct region_agent *a)
     }
     if (pools != a->in.pools) {
         a->in.pools = pools;
+        a->in.lag = region_marks_lag(p, POOL_REGIONS_DELETES);
         setup_changed(a);
     }
 }
@@ -253,6 +254,30 @@ entry_route(struct region_agent *a, struct region_entry e, const char *key)
     }
 }
 
+/* No command runs when a delayed flush applies, and its version is not known here. So only a
+ * comparison carries it in the pools with regions=writes. Returns that, as inbox.lost. */
+static unsigned
+delayed_flush_route(struct region_agent *a)
+{
+    const struct pools *p = settings_pools(a->in.node->settings);
+    unsigned lost = a->in.node->regions->hidden_scopes;
+
+    for (unsigned i = 0; p != NULL && a->in.count > 0 && i <= p->prefix_count; i++) {
+        struct slice prefix = i < p->prefix_count ? p->prefix[i].bytes : SLICE("");
+        const struct pool *pool = regions_flushed_pool(a->in.node, prefix, a->flush_due);
+        struct region_entry e = { .step = REGION_STEP_PREFIX,
+                                  .options = REGION_OPTION_FLUSH,
+                                  .key_len = (uint8_t)prefix.len };
+
+        if (pool != NULL && pool->regions == POOL_REGIONS_DELETES) {
+            entry_route(a, e, prefix.ptr);
+        } else if (pool != NULL) {
+            lost |= 1u << POOL_REGIONS_WRITES;
+        }
+    }
+    return lost;
+}
+
 /* What a node does before it has met its cluster must cost no region a key that no client has
  * deleted. So only deletes of single keys travel then, and a comparison carries the rest. */
 static void
@@ -282,8 +307,7 @@ inboxes_drain(struct region_agent *a)
             }
         }
     }
-    /* No command runs when a delayed flush applies, so only a comparison can carry it. */
-    lost |= a->context.now >= a->flush_due ? regions_flushed_pools(a->in.node, a->flush_due) : 0;
+    lost |= a->context.now >= a->flush_due ? delayed_flush_route(a) : 0;
     a->flush_due = store_flush_due(a->ctx);
     region_marks_owe(&a->marks, lost != 0 ? REGION_OWES_LOSS : REGION_OWES_NOTHING);
     region_backlog_drop(&a->in, (lost >> POOL_REGIONS_DELETES & 1 ? REGION_WAITING_OTHERS : 0) |
@@ -291,6 +315,20 @@ inboxes_drain(struct region_agent *a)
 }
 
 /* -- steps ------------------------------------------------------------------------------------- */
+
+/* Notes what holds for all links together. */
+static void
+links_sum(struct region_agent *a)
+{
+    bool is_skewed = a->in.count > 1;
+
+    a->context.has_old_region = false;
+    for (unsigned i = 1; i < a->in.count; i++) {
+        a->context.has_old_region |= a->link[i].status_at != 0 && a->link[i].status.wall == 0;
+        is_skewed &= a->link[i].is_skewed;
+    }
+    atomic_store_explicit(&a->in.node->regions->is_skewed, is_skewed, memory_order_relaxed);
+}
 
 /* A stop waits until the other members have heard that it loses nothing, or that is hopeless. */
 static void
@@ -363,10 +401,7 @@ region_agent_step(struct region_agent *a, const struct view *v, usec_t now)
         comparisons_cancel(a);
     }
     a->context.mark = region_marks_as_of(&a->marks);
-    a->context.has_old_region = false;
-    for (unsigned i = 1; i < a->in.count; i++) {
-        a->context.has_old_region |= a->link[i].status_at != 0 && a->link[i].status.wall == 0;
-    }
+    links_sum(a);
     for (unsigned i = 0; a->marks.has_begun && i < a->in.count; i++) {
         has_more |= region_compare_step(&a->compare[i], &a->marks, &a->in, i, a->ctx);
         region_link_send(&a->link[i]);

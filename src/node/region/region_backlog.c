@@ -3,7 +3,6 @@
 #include "store/store_replication.h"
 
 #define SAVE_EVERY (250 * USEC_PER_MSEC)
-#define ALL_LINKS  UINT8_MAX
 
 void
 region_backlog_init(struct region_backlog *b, const struct node *n)
@@ -106,29 +105,28 @@ region_backlog_member_runs(const struct region_input *in, const struct region_re
 static void
 restored_judge(const struct region_input *in)
 {
+    const struct store *s = in->node->store;
     struct region_backlog *b = in->backlog;
     bool has_files = b->restored_at != 0;
-    bool is_first = has_files && !region_facts_match(in->node->store, STORE_REGION_BORN, b->born);
-    bool all_ended =
-        is_first || (has_files && b->restored_at <= store_lost_removals(in->node->store));
-    unsigned lost = all_ended ? b->restored.any : b->restored.sole;
-    bool has_names = region_facts_match(in->node->store, STORE_REGION_NAMES, in->names);
+    bool is_first = has_files && !region_facts_were_born(s, b->born);
+    bool all_ended = is_first || (has_files && b->restored_at <= store_lost_removals(s));
+    bool is_of_old_release =
+        is_first && store_region_marks(s).mark != 0 && store_region_fact(s, STORE_REGION_BORN) == 0;
+    unsigned lost = all_ended ? b->restored.any | in->node->has_cut_files : b->restored.sole;
     /* Its versions may have followed a faster clock than they do now. */
     uint64_t last_run_until =
         region_version_after(b->restored_at, in->node->settings->cluster.max_clock_ahead);
 
-    bool is_of_old_release = is_first && store_region_marks(in->node->store).mark != 0 &&
-                             store_region_fact(in->node->store, STORE_REGION_BORN) == 0;
-
-    /* The bits are those of other regions, or there are none. */
-    if ((lost != 0 && !has_names) || is_of_old_release) {
-        lost = ALL_LINKS;
-    }
-    lost |= all_ended && in->node->has_cut_files;
-    region_backlog_drop(in, lost);
     for (unsigned i = 0; i < in->count; i++) {
-        dropped_raise(&in->link[i], lost >> i & 1 ? last_run_until : 0);
-        dropped_raise(&in->link[i], i != 0 && is_first && !has_names ? b->restored_deleted : 0);
+        struct region_link *l = &in->link[i];
+        unsigned at = i != 0 ? region_facts_index(s, region_list_tag(l->region.name)) : 0;
+
+        if (is_of_old_release || (lost >> at & 1)) {
+            region_backlog_drop(in, 1u << i);
+            dropped_raise(l, last_run_until);
+        } else if (is_first && at == REGIONS_MAX) {
+            dropped_raise(l, b->restored_deleted);
+        }
     }
     b->is_judged = true;
 }
@@ -140,7 +138,10 @@ link_follow(const struct region_input *in, unsigned i, struct region_report_tail
     uint64_t oldest = num_min_u64(in->clock, region_link_oldest_delete(l));
 
     if (l->has_other_cluster) {
-        dropped_raise(l, store_region_fact(in->node->store, STORE_REGION_DELETED));
+        uint64_t deleted = store_region_fact(in->node->store, STORE_REGION_DELETED);
+
+        /* It also lacks the repeats that were due. */
+        dropped_raise(l, deleted != 0 ? region_version_after(deleted, in->lag) : 0);
         l->has_lost = true;
         l->has_other_cluster = false;
     }
@@ -158,7 +159,7 @@ facts_save(const struct region_input *in, struct region_report_tail tail)
     for (unsigned i = 0; i < in->count; i++) {
         tail.waiting.any |= (uint8_t)((in->link[i].dropped > in->link[i].reached) << i);
     }
-    region_facts_set(&in->node->regions->facts, in->node->store, &tail, in->names, in->now);
+    region_facts_set(&in->node->regions->facts, in->node->store, &tail, in->now);
 }
 
 struct region_report_tail
@@ -177,6 +178,9 @@ region_backlog_end(const struct region_input *in, struct region_backlog_marks m)
     b->quiet_at = m.is_quiet ? in->clock : b->quiet_at;
     if (m.is_quiet && !b->is_judged) {
         restored_judge(in);
+    }
+    if (atomic_exchange(&in->node->regions->has_ignored, false)) {
+        dropped_raise(&in->link[0], in->clock); /* the gap follows when the pools agree again */
     }
     struct region_report_tail tail = { .born = b->born };
 

@@ -13,6 +13,7 @@
  *   some keys ended (node/core/region_facts.h). After a crash of those, the files may also lack
  *   the last deletes that this region has acknowledged;
  * - a member does not list the region, or has release 0.5.0;
+ * - this region ignores a delete, because its pools differ;
  * - the region's address leads to another cluster than before.
  *
  * The other region compares if `dropped` is above that link's `reached`, up to which it has ever

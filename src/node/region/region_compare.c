@@ -99,7 +99,7 @@ region_compare_step(struct region_compare *c, struct region_marks *m, const stru
 {
     const struct pools *p = settings_pools(in->node->settings);
     struct region_link *l = &in->link[link];
-    usec_t lag = c->pass != REGION_PASS_NONE ? region_marks_lag(p, POOL_REGIONS_DELETES) : -1;
+    usec_t lag = in->lag;
 
     if (c->pass == REGION_PASS_NONE && m->own.gap > m->checked[link]) {
         c->pass = REGION_PASS_DUE;

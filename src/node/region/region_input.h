@@ -19,6 +19,7 @@ struct region_input {
     uint64_t names, pools; /* digests */
     uint64_t clock;        /* all earlier changes are in the queues of the links */
     usec_t now;
+    usec_t lag;             /* the longest of the pools */
     usec_t repeats_lost_at; /* when a delete last found no room for its repeat; 0: never */
 };
 

@@ -126,7 +126,9 @@ job_options(const struct region_link *l, const struct region_job *j, struct slic
 
         return (j->entry.options & REGION_OPTION_FLUSH) | (is_skewed ? REGION_OPTION_SKEWED : 0);
     }
-    bool judges = j->entry.step == REGION_STEP_JUDGE && pool != NULL && !region_link_is_own(l);
+    /* In a pool with deletes, a flush may hide those that this region has missed. */
+    bool judges =
+        j->entry.step == REGION_STEP_JUDGE && pool != NULL && pool->regions == POOL_REGIONS_WRITES;
 
     return judges && !regions_take_flushes(n, pool) ? REGION_OPTION_NO_FLUSHES : 0;
 }
@@ -244,6 +246,9 @@ job_take_reply(struct region_link *l, struct region_job *j, enum region_reply_ki
         job_continue(l, j, REGION_STEP_ERASE); /* it is evicted, but has replaced a value */
     } else if (kind == REGION_REPLY_ABSENT && judges && j->kind == REGION_JOB_LISTED) {
         job_continue(l, j, REGION_STEP_READ);
+    } else if (kind == REGION_REPLY_ABSENT && j->entry.step == REGION_STEP_PREFIX) {
+        atomic_store(&l->context->node->regions->declined_at, l->context->now);
+        job_end(l, j); /* that region has kept its sessions */
     } else if (kind == REGION_REPLY_OUTDATED && judges) {
         job_continue(l, j, REGION_STEP_DROP);
     } else if (kind == REGION_REPLY_ABSENT ? reads || judges

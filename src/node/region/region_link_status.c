@@ -142,6 +142,8 @@ region_link_status_take(struct region_link *l, enum region_reply_kind kind,
     usec_t off = fits ? clocks_compare(l, &r->status) : 0;
 
     l->ask_at = l->context->now + ASK_EVERY;
+    /* Values that came before a wrong clock was noticed may have seemed expired. */
+    l->has_lost |= l->is_skewed && fits && off == 0;
     l->is_skewed = off != 0;
     if (off != 0) {
         region_link_status_fail(l, REGION_REFUSED, "its clock is %lld s %s; check NTP",

@@ -221,6 +221,14 @@ region_notes_narrow(struct store *s, struct slice key, uint64_t hash, struct rem
 /* -- store_replication.h ----------------------------------------------------------------------- */
 
 void
+store_note_for_regions(struct store_ctx *c, const struct store_record *tombstone)
+{
+    struct removal_note note = store_record_note(c->store, store_hash(tombstone->key), tombstone);
+
+    region_notes_add(c->store, &note, c->wall);
+}
+
+void
 store_note_unsorted(struct store *s, uint64_t version)
 {
     store_raise(&s->regions.unsorted_until, version);

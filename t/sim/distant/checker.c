@@ -298,7 +298,7 @@ arrival_sent_since(struct region *r, unsigned key)
 }
 
 void
-checker_on_arrival(const struct machine *m, struct slice name)
+checker_on_arrival(const struct machine *m, struct slice name, bool is_passed_on)
 {
     unsigned key = key_find(name);
 
@@ -307,7 +307,7 @@ checker_on_arrival(const struct machine *m, struct slice name)
             (struct call){ .verb = CALL_ARRIVAL, .region = m->region, .key = key })];
 
         c->ended = c->began;
-        c->sent_since = arrival_sent_since(m->region, key);
+        c->sent_since = is_passed_on ? 0 : arrival_sent_since(m->region, key);
         c->seen = m->bit;
     }
 }

@@ -84,4 +84,5 @@ void checker_on_end(const struct machine *m);
 void checker_on_wipe(const struct machine *m);
 /* The machine has executed a client's change (is_origin), or has got it from another node. */
 void checker_on_record(const struct machine *m, const struct store_record *r, bool is_origin);
-void checker_on_arrival(const struct machine *m, struct slice key);
+/* is_passed_on: it comes from a third region, and may be of any age. */
+void checker_on_arrival(const struct machine *m, struct slice key, bool is_passed_on);

@@ -78,7 +78,7 @@ __wrap_exec_region(struct exec_ctx *x, const struct command *c, struct reply *r)
     __real_exec_region(x, c, r);
     key_trace(m, c->key, (char[]){ (char)c->meta.mode, '\0' }, c->meta.new_cas, (int)r->code);
     if (c->meta.mode == REGION_VERB_DELETE) {
-        checker_on_arrival(m, c->key);
+        checker_on_arrival(m, c->key, c->meta.vivify_ttl == 0);
     }
 }
 

@@ -114,5 +114,5 @@ Test(region_codec, report_of_the_last_release_has_an_empty_tail)
     cr_expect(read.tail.dropped[1] == 0 && read.tail.tag[1] == 0 && read.tail.waiting.sole == 0);
     r.tail.dropped[REGIONS_MAX - 1] = UINT64_MAX;
     region_codec_write_tail(&r.tail, out + REGION_CODEC_REPORT);
-    cr_expect(eq(int, region_codec_read_report(slice_of(out, sizeof out), &read), false));
+    cr_expect(!region_codec_read_report(slice_of(out, sizeof out), &read));
 }

@@ -165,16 +165,16 @@ Test(request_dedup, large_node_keeps_more)
 /* A move of keys that began after a failover made one retry in fifteen fail. */
 Test(request_dedup, resync_of_other_keys_leaves_a_retry_certain)
 {
-    const usec_t now = 100 * USEC_PER_SEC;
+    const usec_t at = 100 * USEC_PER_SEC;
     struct request_dedup *ids = request_dedup_new(0);
     unsigned found = 0;
     unsigned uncertain = 0;
 
     for (uint64_t key = 0; key < 1000; key++) {
-        request_dedup_miss(ids, hash_bytes(&key, sizeof key), now);
+        request_dedup_miss(ids, hash_bytes(&key, sizeof key), at);
     }
     for (uint64_t key = 0; key < 11000; key++) {
-        bool may_miss = request_dedup_may_miss(ids, hash_bytes(&key, sizeof key), now);
+        bool may_miss = request_dedup_may_miss(ids, hash_bytes(&key, sizeof key), at);
 
         *(key < 1000 ? &found : &uncertain) += may_miss;
     }
