@@ -106,13 +106,13 @@ prefix_queue(struct worker *w, const struct pools *p, struct slice prefix, struc
 {
     const struct pool *pool = prefix_deleted(w->node, p, prefix, e.version);
 
-    if (pool != NULL && pool->regions == POOL_REGIONS_WRITES) {
+    if (pool != NULL) {
+        bool has_writes = pool->regions == POOL_REGIONS_WRITES;
+        struct region_waiting waiting = { .any = has_writes ? 0 : REGION_WAITING_OTHERS };
+
+        e.version = has_writes ? e.version : 0;
         regions_queue(w, e, prefix);
-    } else if (pool != NULL) {
-        e.version = 0;
-        regions_queue(w, e, prefix);
-        (void)region_facts_add(&w->node->regions->facts, w,
-                               (struct region_waiting){ .any = REGION_WAITING_OTHERS });
+        (void)region_facts_add(&w->node->regions->facts, w, waiting);
     }
 }
 

@@ -47,7 +47,9 @@ region_agent_new(struct node *n)
     region_backlog_init(&a->backlog, n);
     a->marks.own.mark = store_region_marks(n->store).mark;
     a->flush_due = INT64_MAX;
-    a->was_alone = n->view != NULL && view_is_serving(n->view);
+    /* A single node serves before its agent starts, also if its files say that it has regions. */
+    a->was_alone =
+        n->view != NULL && view_is_serving(n->view) && region_facts_index(n->store, 0) == 1;
     a->ctx = store_ctx_new(n->store, &a->metrics);
     if (a->ctx == NULL) {
         free(a);
