@@ -91,20 +91,19 @@ regions_queue_change(struct worker *w, const struct store_record *r, bool is_mis
     return false;
 }
 
-/* Returns the prefix's pool if that travels, and is deleted up to the version. A NUL stands for the
- * keys of the pool default. */
-static const struct pool *
-prefix_deleted(const struct node *n, const struct pools *p, struct slice prefix, uint64_t version)
+/* A NUL stands for the keys of the pool default. */
+const struct pool *
+regions_deleted_pool(const struct node *n, struct slice prefix, uint64_t version)
 {
     return store_has_flushed(n->store, prefix.len > 0 ? prefix : SLICE("\0"), version)
-               ? regions_pool_of(p, prefix)
+               ? regions_pool_of(settings_pools(n->settings), prefix)
                : NULL;
 }
 
 static void
-prefix_queue(struct worker *w, const struct pools *p, struct slice prefix, struct region_entry e)
+prefix_queue(struct worker *w, struct slice prefix, struct region_entry e)
 {
-    const struct pool *pool = prefix_deleted(w->node, p, prefix, e.version);
+    const struct pool *pool = regions_deleted_pool(w->node, prefix, e.version);
 
     if (pool != NULL) {
         bool has_writes = pool->regions == POOL_REGIONS_WRITES;
@@ -127,10 +126,10 @@ regions_queue_deletion(struct worker *w, struct slice prefix, uint64_t version, 
     if (p == NULL || !p->has_regions) {
         return;
     }
-    prefix_queue(w, p, prefix, e);
+    prefix_queue(w, prefix, e);
     for (const struct pool_prefix *at = p->prefix; at < p->prefix + p->prefix_count; at++) {
         if (at->bytes.len > prefix.len && slice_starts(at->bytes, prefix)) {
-            prefix_queue(w, p, at->bytes, e);
+            prefix_queue(w, at->bytes, e);
         }
     }
 }
@@ -168,13 +167,6 @@ regions_check_scope(struct worker *w, uint64_t entry, const struct pool_tenant *
         (void)region_facts_add(&w->node->regions->facts, w,
                                (struct region_waiting){ .any = REGION_WAITING_OTHERS });
     }
-}
-
-const struct pool *
-regions_flushed_pool(const struct node *n, struct slice prefix, usec_t due)
-{
-    return prefix_deleted(n, settings_pools(n->settings), prefix,
-                          store_version_at(n->store, due - USEC_PER_SEC));
 }
 
 bool

@@ -92,9 +92,9 @@ void regions_queue_deletion(struct worker *w, struct slice prefix, uint64_t vers
  * tenant's rights, or NULL. */
 void regions_check_scope(struct worker *w, uint64_t entry, const struct pool_tenant *writer);
 
-/* Returns the prefix's pool if that travels, and a delayed flush that was due at this time has
- * emptied it. Any thread. */
-const struct pool *regions_flushed_pool(const struct node *n, struct slice prefix, usec_t due);
+/* Returns the prefix's pool if that travels, and is deleted up to the version. Any thread. */
+const struct pool *regions_deleted_pool(const struct node *n, struct slice prefix,
+                                        uint64_t version);
 /* True if a flush_all of another region empties the pool here. Any thread. */
 bool regions_take_flushes(const struct node *n, const struct pool *pool);
 

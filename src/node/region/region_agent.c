@@ -27,7 +27,8 @@ struct region_agent {
     struct region_queue drained; /* takes the place of an inbox's queue */
     struct region_repeats repeats;
     usec_t drain_at, marks_at, changed_at;
-    usec_t flush_due; /* of a delayed flush */
+    usec_t flush_due;      /* of a delayed flush */
+    uint64_t flush_covers; /* a version from before it was due; versions may jump until then */
     uint64_t view_number;
     bool has_served;
     bool was_alone; /* the node has served without other regions */
@@ -266,7 +267,7 @@ delayed_flush_route(struct region_agent *a)
 
     for (unsigned i = 0; p != NULL && a->in.count > 0 && i <= p->prefix_count; i++) {
         struct slice prefix = i < p->prefix_count ? p->prefix[i].bytes : SLICE("");
-        const struct pool *pool = regions_flushed_pool(a->in.node, prefix, a->flush_due);
+        const struct pool *pool = regions_deleted_pool(a->in.node, prefix, a->flush_covers);
         struct region_entry e = { .step = REGION_STEP_PREFIX,
                                   .options = REGION_OPTION_FLUSH,
                                   .key_len = (uint8_t)prefix.len };
@@ -310,7 +311,10 @@ inboxes_drain(struct region_agent *a)
         }
     }
     lost |= a->context.now >= a->flush_due ? delayed_flush_route(a) : 0;
-    a->flush_due = store_flush_due(a->ctx);
+    usec_t flush_due = store_flush_due(a->ctx);
+
+    a->flush_covers = flush_due != a->flush_due ? a->in.clock : a->flush_covers;
+    a->flush_due = flush_due;
     region_marks_owe(&a->marks, lost != 0 ? REGION_OWES_LOSS : REGION_OWES_NOTHING);
     region_backlog_drop(&a->in, (lost >> POOL_REGIONS_DELETES & 1 ? REGION_WAITING_OTHERS : 0) |
                                     (lost & REGIONS_LOST_REPEATS));

@@ -231,6 +231,20 @@ job_take_record(struct region_link *l, struct region_job *j, const struct record
     job_ask(l, j, r);
 }
 
+/* The value of a change is gone, but has replaced another. If a flush has taken it, the region may
+ * have got it elsewhere and keep it. */
+static void
+job_take_absence(struct region_link *l, struct region_job *j)
+{
+    struct region_entry *e = &j->entry;
+
+    if (e->version > 1 &&
+        store_has_flushed(l->context->node->store, slice_of(j->key, e->key_len), e->version)) {
+        e->version--;
+    }
+    job_continue(l, j, REGION_STEP_ERASE);
+}
+
 static void
 job_take_reply(struct region_link *l, struct region_job *j, enum region_reply_kind kind,
                const struct region_reply *r)
@@ -243,7 +257,7 @@ job_take_reply(struct region_link *l, struct region_job *j, enum region_reply_ki
     } else if (kind == REGION_REPLY_RECORD && (reads || judges)) {
         job_take_record(l, j, &r->record);
     } else if (kind == REGION_REPLY_ABSENT && reads && j->kind == REGION_JOB_CHANGE) {
-        job_continue(l, j, REGION_STEP_ERASE); /* it is evicted, but has replaced a value */
+        job_take_absence(l, j);
     } else if (kind == REGION_REPLY_ABSENT && judges && j->kind == REGION_JOB_LISTED) {
         job_continue(l, j, REGION_STEP_READ);
     } else if (kind == REGION_REPLY_ABSENT && j->entry.step == REGION_STEP_PREFIX) {

@@ -460,9 +460,12 @@ static bool
 change_may_remove(const struct call *c, const struct call *set, const struct call *read)
 {
     enum way way = way_of(read->key);
+    bool is_unsent =
+        set->region != read->region && (set->synced_at == 0 || set->synced_at > c->began);
 
     if ((c->verb == CALL_SET && c->ttl == 0) || !call_covers(c, read->key) ||
-        (way == WAY_NONE && c->region != read->region) || flush_is_refused(c, read)) {
+        (way == WAY_NONE && c->region != read->region) ||
+        (flush_is_refused(c, read) && !is_unsent)) {
         return false;
     }
     if (way == WAY_DELETES && !change_is_repeated(c, read)) {
