@@ -24,7 +24,7 @@
 
 /* These have exposed the mutants. The search goes on from there if one no longer does. */
 static const unsigned mutant_seeds[MUTANTS] = {
-    [MUTANT_COPYLESS] = 7, [MUTANT_PAIRED] = 9,    [MUTANT_UNCHECKED] = 9,
+    [MUTANT_COPYLESS] = 7, [MUTANT_PAIRED] = 9,    [MUTANT_UNCHECKED] = 63,
     [MUTANT_EVICTED] = 80, [MUTANT_UNTOUCHED] = 8,
 };
 
@@ -89,6 +89,10 @@ known_seeds_run(void)
         { 200010, "the start of an agent made the versions jump ahead" },
         { 1000350, "a region that was added again brought a flushed value back" },
         { 1003616, "a node that stopped gave a region up after the reset of a connection" },
+        { 20002001, "the versions jumped past a delayed flush before it was due" },
+        { 20002400, "a write that a flush had taken was erased in a region that kept flushes out" },
+        { 20001060, "a region that returned empty had lost its repeats" },
+        { 354, "a region took files from a crash for those of a member that had returned" },
         { 3000174, "a replica forgot the touch of a copy that its primary had evicted" },
     };
 

@@ -337,8 +337,9 @@ exec_meta_delete(struct exec_ctx *x, const struct command *c, struct reply *r)
     /* A delete that leaves an empty value is a set to the replicas. */
     if (r->code == RPL_DONE && exec_has(c, 'x') && !exec_has(c, 'I') &&
         regions_carry(x->worker->node, c->key, POOL_REGIONS_DELETES)) {
-        replicate_delete_for_regions(x->worker, (struct region_entry){ .step = REGION_STEP_DELETE }, c->key,
-                             c->key);
+        struct region_entry delete = { .step = REGION_STEP_DELETE };
+
+        replicate_delete_for_regions(x->worker, delete, c->key, c->key);
     }
     if (r->code == RPL_NOT_FOUND) {
         exec_unlock_absent(x, &t);

@@ -257,8 +257,8 @@ entry_route(struct region_agent *a, struct region_entry e, const char *key)
     }
 }
 
-/* No command runs when a delayed flush applies, and its version is not known here. So only a
- * comparison carries it in the pools with regions=writes. Returns that, as inbox.lost. */
+/* No command runs when a delayed flush applies. The version of a tenant's flush is not known here,
+ * so a comparison completes it in the pools with regions=writes. Returns that, as inbox.lost. */
 static unsigned
 delayed_flush_route(struct region_agent *a)
 {
@@ -272,10 +272,12 @@ delayed_flush_route(struct region_agent *a)
                                   .options = REGION_OPTION_FLUSH,
                                   .key_len = (uint8_t)prefix.len };
 
-        if (pool != NULL && pool->regions == POOL_REGIONS_DELETES) {
-            entry_route(a, e, prefix.ptr);
-        } else if (pool != NULL) {
+        if (pool != NULL && pool->regions == POOL_REGIONS_WRITES) {
+            e.version = num_max_u64(a->flush_covers, store_flush_floor(a->in.node->store));
             lost |= 1u << POOL_REGIONS_WRITES;
+        }
+        if (pool != NULL) {
+            entry_route(a, e, prefix.ptr);
         }
     }
     return lost;
