@@ -613,6 +613,17 @@ def other_regions():
         shows(node, gone="region_unknown regions_unset")
 
 
+def second_cluster_and_flushes():
+    with Regions("eu", "us", **NAMED) as r:
+        node = r["eu"].node(0)
+        shows(node, "foreign_flushes")
+        succeed(node, "config", "set", "region_flush=no")
+        shows(node, gone="foreign_flushes")
+        with Cluster(1, pools_file=r.path("us.pools"), region="us", regions=r.others("us")):
+            shows(node, "region_rival")
+        shows(node, gone="region_rival")
+
+
 def regions_half_set_up():
     pools = path("local prefix=local:\n")
     with Cluster(1, pools_file=pools, region="eu",
@@ -677,7 +688,8 @@ if __name__ == "__main__":
                      sole_seed, run_without_a_marker, authorities, suspicion, narrowed_tenant,
                      rotation, early_start, small_witness, reserves_that_cannot_grow, overload,
                      stampede, other_regions, regions_half_set_up, long_comparison, flushed_region,
-                     region_that_sends_nothing, removed_files, missing_seeds],
+                     region_that_sends_nothing, second_cluster_and_flushes, removed_files,
+                     missing_seeds],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")

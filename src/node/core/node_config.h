@@ -19,7 +19,7 @@
 
 struct node;
 
-#define NODE_CONFIG_NOTES 64 /* more than there are LIVE settings */
+#define NODE_CONFIG_NOTES 72 /* more than there are LIVE settings */
 #define NODE_CONFIG_RING  (2 * NODE_CONFIG_NOTES) /* node_config_tune() may fill only half */
 #define NODE_CONFIG_VALUE 96 /* bytes of a logged value, with its NUL; a longer one is cut */
 #define NODE_CONFIG_LINE  1024 /* bytes of a relayed command, with its NUL */
