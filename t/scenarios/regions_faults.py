@@ -351,13 +351,19 @@ def flush_of_an_outsider_costs_no_session():
 
 
 def asks_again(region):
-    """True once each link has sent two more questions, and so has got an answer."""
+    """True once each link has got the answer to a question from after the call.
+
+    The first question that shows may be older, and the third follows the answer to the second.
+    """
     def sent():
         return [int(value) for node in region.running() for key, value in rows_of(node).items()
                 if key.endswith(":sent_bytes")]
 
-    before = sent()
-    return poll(lambda: all(now >= was + 20 for now, was in zip(sent(), before)))
+    def asks():
+        before = sent()
+        return poll(lambda: all(now > was for now, was in zip(sent(), before)))
+
+    return all(asks() for _ in range(3))
 
 
 def wrong_settings_are_named():
