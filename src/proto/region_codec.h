@@ -8,7 +8,8 @@
  *
  * Flags that are 0 are left out, and an expiry is a Unix time. as_of is the sender's mark. The
  * options are enum region_option. For DELETE and PREFIX, N has the tag of the deleting region, or
- * is left out if the receiver is not to pass the delete on. Replies are HD, NF, EX, an error, or:
+ * is left out if the receiver is not to pass the delete on. With the option HANDED, it is the tag
+ * of the region that waits for the delete. Replies are HD, NF, EX, an error, or:
  *
  *     VA BYTES VERSION TOUCHES FLAGS EXPIRY CAS MARKS, and the value
  *     RG NAME CLOCK NAMES POOLS GAP LOST_UNTIL MARK HOLD SENT CHECKED KNOWS_SENDER
@@ -27,9 +28,10 @@ enum region_verb {
     /* Judges the sender's record. HD: it may stay. NF: so it may, and this region lacks it.
      * VA: a newer one. EX: it is outdated, or may be. */
     REGION_VERB_JUDGE = 'J',
-    REGION_VERB_ERASE = 'T',  /* removes the key's values up to that version */
-    REGION_VERB_DELETE = 'D', /* deletes the key now, and again after its pool's lag */
-    REGION_VERB_AGAIN = 'A',  /* deletes it once */
+    REGION_VERB_ERASE = 'T', /* removes the key's values up to that version */
+    /* Deletes the key now, and again after its pool's lag. EX: the receiver refuses HANDED. */
+    REGION_VERB_DELETE = 'D',
+    REGION_VERB_AGAIN = 'A', /* deletes it once */
     /* Deletes a pool's keys with this prefix, up to that version, or as DELETE without one. The key
      * is ">" and the prefix, or a prefix of KEY_MAX bytes with the flag I. NF: it is a flush, and
      * the receiver keeps that pool with regions=writes. */

@@ -112,7 +112,7 @@ def gateways_for_regions_are_ready_only_with_nodes():
 def new_region_refuses_the_flushes_of_others():
     name = "MAGPIE_REGION_FLUSH"
     for reason, values, wanted in (
-        ("the default", {}, ["no"]), ("asked for", {"regionFlush": False}, ["no"]),
+        ("a region that Helm does not see", {}, []), ("asked for", {"regionFlush": False}, ["no"]),
         ("yes, asked for", {"regionFlush": True}, ["yes"]),
         ("an older image", {"image": {"tag": "0.5.0"}}, []),
         ("no variable twice", {"extraEnvVars": [{"name": name, "value": "yes"}]}, ["yes"]),

@@ -42,6 +42,9 @@ def region_of_050_keeps_its_flushes(kubectl, top):
 
 
 def new_region_keeps_its_setting(kubectl, top):
+    first = Release(kubectl, top, "first", CHART, REGION)
+    tap.is_(variables(first.spec()["template"]["spec"]).get("MAGPIE_REGION_FLUSH"), "no",
+            "a new release")
     release = Release(kubectl, top, "new", CHART, "auth.enabled=true")
     tap.is_(upgrade(release, REGION), ("no", False), "a release becomes a region")
     tap.is_(upgrade(release, REGION), ("no", False), "another upgrade")

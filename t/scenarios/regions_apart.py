@@ -11,7 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import machines  # noqa: E402
 import tap  # noqa: E402
-from cluster import Cluster, poll  # noqa: E402
+from cluster import WAIT, Cluster, poll  # noqa: E402
 from regions import POOLS, Regions, keys_of, read, rows_of, write  # noqa: E402
 from server import program_exists  # noqa: E402
 
@@ -132,6 +132,44 @@ def restarts_during_a_cut_lose_no_delete():
         tap.is_(count(r["eu"], ROWS[:200]), 0, "eu has compared for the lost deletes")
 
 
+def rolling_restart_during_a_cut_hands_the_deletes_over():
+    for nodes in 2, 3:
+        with Regions("eu", "us", "ap", nodes=nodes) as r:
+            tagged = keys_of(b"tagged:", 50)
+            r.cut("eu")
+            fill_both(r)
+            write(r["eu"], tagged, b"old")
+            write(r["us"], ROWS[:200], None)
+            r["us"].node(0).once(b"delete_prefix tagged:\r\n")
+            write(r["us"], ROWS[:200], b"refilled")
+            for index in range(nodes):
+                r["us"].leave(index)
+                r["us"].restart(index)
+                r["us"].agree()
+                r["us"].rest()
+            r.heal()
+            is_in_sync(r, "after the restarts")
+            tap.is_((count(r["eu"], ROWS[:200] + tagged), count(r["eu"], ROWS[200:])), (0, 800),
+                    f"eu lacks just the deleted rows; {nodes} nodes")
+            tap.is_(count(r["us"], ROWS), 1000, "and us keeps the refilled ones")
+
+
+def region_that_starts_empty_during_a_cut_has_lost_its_deletes():
+    for is_used in True, False:
+        with Regions("eu", "us", nodes=2) as r:
+            r.cut("eu", "us")
+            write(r["eu"], ROWS, b"old")
+            write(r["us"], ROWS[:200 * is_used], None)
+            restart_all(r["us"])
+            write(r["us"], ROWS[:200 * is_used], b"refilled")
+            tap.ok(poll(lambda: r.states("us", "eu") == {("unreachable", "no answer for 5 s")}),
+                   "the cut goes on")
+            r.heal()
+            is_in_sync(r, "after it")
+            tap.is_((count(r["eu"], ROWS[:200]), count(r["eu"], ROWS[200:])),
+                    (0 if is_used else 200, 800), f"eu drops what us has filled; used: {is_used}")
+
+
 def region_that_is_added_again_costs_no_row():
     with Regions("eu", "us", "ap", nodes=2, data_dirs=True) as r:
         write(r["ap"], ROWS[:100], b"old")
@@ -229,8 +267,15 @@ def overflow_of_deletes_costs_only_the_region_that_missed_them():
 
 
 def expiries_in_a_local_pool_end_no_session():
-    pools = ("sessions prefix=session: level=all reserve=40% regions=writes\n"
-             "limits prefix=l: level=all\n")
+    sessions_outlast_expiries("limits prefix=l: level=all\n")
+
+
+def expiries_in_a_cache_that_travels_end_no_session():
+    sessions_outlast_expiries("pages prefix=l: level=one regions=writes\n")
+
+
+def sessions_outlast_expiries(pool):
+    pools = "sessions prefix=session: level=all reserve=40% regions=writes\n" + pool
     with Regions("eu", "us", nodes=2, pools=pools, memory_limit="16m", data_dirs=True) as r:
         sessions = keys_of(b"session:" + b"x" * 200, 9000)
         write(r["eu"], SESSIONS, b"x")
@@ -268,6 +313,8 @@ def flush_stays_at_home_where_a_region_says_so():
             is_in_sync(r, "after it")
             tap.is_((count(r["eu"], SESSIONS), count(r["eu"], ROWS)), (1000, rows_left), line)
             tap.ok(poll(lambda: "region_flushed" in findings(r["us"])), "us warns of its lack")
+            tap.ok("before a flush" in r["us"].node(0).ctl("regions", "--wait", WAIT)[1],
+                   "also where users are moved")
             with r["eu"].conn() as c:
                 assert {c.ask(b"touch %s 900\r\n" % key) for key in SESSIONS} == {b"TOUCHED\r\n"}
             r["us"].node(0).once(b"delete_prefix session:1\r\n")
@@ -372,6 +419,9 @@ if __name__ == "__main__":
              removal_of_a_dead_region_by_restarts_costs_no_row, deletes_outlast_a_slip_in_the_pools,
              flush_hides_no_lost_delete, hot_keys_and_writes_crowd_out_no_delete,
              overflow_of_deletes_costs_only_the_region_that_missed_them,
+             rolling_restart_during_a_cut_hands_the_deletes_over,
+             region_that_starts_empty_during_a_cut_has_lost_its_deletes,
+             expiries_in_a_cache_that_travels_end_no_session,
              expiries_in_a_local_pool_end_no_session, flush_stays_at_home_where_a_region_says_so,
              repeat_spares_the_deleting_region, regions_recover_when_a_clock_is_right_again,
              second_cluster_of_a_name_is_refused, link_leaves_a_gateway_without_nodes])

@@ -121,7 +121,7 @@ regions: {}
 regionSecret: ""
 # Whether a flush_all in another region empties the pools with "regions: writes" here.  null: false
 # for a new region; an existing one keeps its setting, which is true if it began with 0.5.0.
-# "helm template" and Argo CD take each region for new.
+# "helm template" and Argo CD cannot tell, and leave it true, so give it there.
 regionFlush: null
 # The gateways for the other regions, behind the Service NAME-regions.  They require TLS, have only
 # the login "region", and reach only the pools that travel.  They are ready while they reach nodes.

@@ -109,8 +109,8 @@ absence_judge(const struct worker *w, const struct store_record *r)
     return store_judge_absent(w->node->store, r, atomic_load(&w->node->regions->unlisted_until));
 }
 
-/* Only a region that has missed deletes asks this. A refill can hide a delete, so any later record
- * or removal counts. */
+/* A region asks this if it has missed deletes, or has release 0.5.0. A refill can hide a delete, so
+ * any later record or removal counts. */
 static enum reply_code
 judge_deletes(struct worker *w, const struct command *c)
 {
@@ -208,11 +208,34 @@ key_delete(struct exec_ctx *x, const struct command *c, struct reply *r)
     r->code = RPL_DONE;
 }
 
+static struct slice
+prefix_of(const struct command *c)
+{
+    return exec_has(c, 'I') ? c->key : slice_from(c->key, 1);
+}
+
+/* The key may have been filled again here, and stays. */
+static enum reply_code
+delete_take_over(struct worker *w, const struct command *c)
+{
+    bool is_of_key = c->meta.mode == REGION_VERB_DELETE;
+    struct slice key = is_of_key ? c->key : prefix_of(c);
+    struct region_entry e = arrival_of(c, is_of_key ? REGION_STEP_DELETE : REGION_STEP_PREFIX);
+
+    if (w->view == NULL || w->view->node[w->view->self].info.phase == PHASE_DRAINING ||
+        !pool_of(w, key, POOL_REGIONS_DELETES)) {
+        return RPL_EXISTS;
+    }
+    e.options |= REGION_OPTION_HANDED;
+    replicate_delete_for_regions(w, e, key, c->key);
+    return RPL_DONE;
+}
+
 /* This node's agent carries it out, and holds the region's mark until it has. */
 static enum reply_code
 prefix_delete(struct worker *w, const struct command *c)
 {
-    struct slice prefix = exec_has(c, 'I') ? c->key : slice_from(c->key, 1);
+    struct slice prefix = prefix_of(c);
     struct region_entry e = arrival_of(c, REGION_STEP_WALK);
     bool has_version = c->meta.new_cas != 0;
     const struct pool *pool =
@@ -267,6 +290,11 @@ exec_region(struct exec_ctx *x, const struct command *c, struct reply *r)
 
     change_begin(x);
     r->code = RPL_DONE;
+    if ((c->meta.mode == REGION_VERB_DELETE || c->meta.mode == REGION_VERB_PREFIX) &&
+        has_option(c, REGION_OPTION_HANDED)) {
+        r->code = delete_take_over(w, c);
+        return;
+    }
     switch (c->meta.mode) {
     case REGION_VERB_READ:
         held = pool != NULL ? record_find(w, c) : (struct store_record){ 0 };

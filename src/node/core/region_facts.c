@@ -110,6 +110,12 @@ region_facts_index(const struct store *s, uint16_t tag)
 }
 
 bool
+region_facts_list_any(const struct store *s)
+{
+    return (store_region_fact(s, STORE_REGION_TAG + 1) & VALUE_MASK) != 0;
+}
+
+bool
 region_facts_were_born(const struct store *s, uint64_t born)
 {
     return ((store_region_fact(s, STORE_REGION_BORN) ^ digest_of(born)) & VALUE_MASK) == 0;

@@ -31,8 +31,9 @@ void region_facts_set(struct region_facts *f, struct store *s, const struct regi
 
 /* Returns the waiting regions, and in *ret_since the version at which they last changed. */
 struct region_waiting region_facts_waiting(const struct store *s, uint64_t *ret_since);
-/* Returns the bit of another region among those, or REGIONS_MAX if the node has not listed it. The
- * tag 0 finds the first unused bit. A deletion of a node without regions leaves all unused. */
+/* Returns the bit of another region among those, or REGIONS_MAX if the node has not listed it. */
 unsigned region_facts_index(const struct store *s, uint16_t tag);
+/* False if the node has listed no other region, or has made a deletion since it last did. */
+bool region_facts_list_any(const struct store *s);
 /* True if the last report had that `born`. */
 bool region_facts_were_born(const struct store *s, uint64_t born);

@@ -111,6 +111,15 @@ unsigned regions_rows(struct node *n, struct regions_row ret[REGIONS_MAX]);
 /* True when the marks and the facts are to be logged. The maintenance thread. */
 bool regions_marks_are_due(struct node *n, usec_t now);
 
+/* True if a flush that stayed in this region has lately kept a value out. Any thread. */
+static inline bool
+regions_flush_is_shown(const struct regions *r, usec_t now)
+{
+    usec_t at = atomic_load(&r->declined_at);
+
+    return at != 0 && now - at < 3600 * USEC_PER_SEC;
+}
+
 /* Returns the bits of inbox.lost for an entry. */
 static inline unsigned
 regions_lost_with(const struct region_entry *e)

@@ -49,8 +49,7 @@ region_agent_new(struct node *n)
     a->marks.own.mark = store_region_marks(n->store).mark;
     a->flush_due = INT64_MAX;
     /* A single node serves before its agent starts, also if its files say that it has regions. */
-    a->was_alone =
-        n->view != NULL && view_is_serving(n->view) && region_facts_index(n->store, 0) == 1;
+    a->was_alone = n->view != NULL && view_is_serving(n->view) && !region_facts_list_any(n->store);
     a->ctx = store_ctx_new(n->store, &a->metrics);
     if (a->ctx == NULL) {
         free(a);
@@ -89,7 +88,7 @@ bool
 region_agent_is_sending(const struct region_agent *a)
 {
     for (unsigned i = 0; i < a->in.count; i++) {
-        if (!region_link_is_away(&a->link[i]) && region_link_queued(&a->link[i]) > 0) {
+        if (region_link_is_sending(&a->link[i])) {
             return true;
         }
     }
@@ -231,11 +230,30 @@ node_stops(const struct view *v)
     return v->node[v->self].info.phase == PHASE_DRAINING && !view_is_serving(v);
 }
 
+/* Takes a delete that a stopping member could not send. */
+static void
+handed_route(struct region_agent *a, struct region_entry e, const char *key)
+{
+    uint16_t waiting = e.origin;
+
+    e.origin = region_list_tag(a->context.name);
+    e.stamp = a->in.clock - 1;
+    for (unsigned i = 1; i < a->in.count; i++) {
+        if (region_list_tag(a->link[i].region.name) == waiting) {
+            region_link_queue(&a->link[i], &e, key, region_marks_queue_limit(&a->in, i));
+        }
+    }
+}
+
 static void
 entry_route(struct region_agent *a, struct region_entry e, const char *key)
 {
     bool stays = e.step == REGION_STEP_AGAIN || e.step == REGION_STEP_WALK;
 
+    if (region_entry_is_delete(&e) && (e.options & REGION_OPTION_HANDED)) {
+        handed_route(a, e, key);
+        return;
+    }
     /* A node that stops would get back each repeat that it hands over. */
     if ((e.options & REGION_ENTRY_COPY) == 0 || !node_stops(a->in.view)) {
         region_repeats_add(&a->repeats, &a->in, e, key);
@@ -354,7 +372,8 @@ marks_publish(struct region_agent *a)
             region_link_queued(&a->link[i]) > 0 || a->link[i].is_full || (m->unheard >> i & 1);
         bool is_down = i != 0 && region_link_is_away(&a->link[i]);
 
-        is_idle &= (!has_rest || is_down) && !a->link[i].has_lost;
+        is_idle &=
+            (!has_rest || is_down) && !a->link[i].has_lost && !region_link_is_sending(&a->link[i]);
         m->own.unsent |= (uint8_t)((has_rest && is_down) << i);
         row[i] = region_rows_make(m, &a->in, i, &a->compare[i]);
         status = i == 0 ? region_marks_status(m, &a->in) : status;
@@ -409,6 +428,7 @@ region_agent_step(struct region_agent *a, const struct view *v, usec_t now)
         comparisons_cancel(a);
     }
     a->context.mark = region_marks_as_of(&a->marks);
+    a->context.hands_over = node_stops(v) && !a->backlog.has_old_member;
     links_sum(a);
     for (unsigned i = 0; a->marks.has_begun && i < a->in.count; i++) {
         has_more |= region_compare_step(&a->compare[i], &a->marks, &a->in, i, a->ctx);

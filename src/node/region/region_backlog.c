@@ -132,6 +132,22 @@ restored_judge(const struct region_input *in)
 }
 
 static void
+predecessor_judge(const struct region_input *in, unsigned i)
+{
+    const struct region_backlog *b = in->backlog;
+    struct region_link *l = &in->link[i];
+
+    if (l->status_at == 0) {
+        l->began_apart |= b->restored_at == 0 && b->born != 0 && l->trouble != REGION_REFUSED &&
+                          in->clock > region_version_after(b->born, REGION_LINK_AWAY);
+    } else if (l->began_apart) {
+        l->began_apart = false;
+        region_backlog_drop(in, (unsigned)(l->status.checked != 0 && l->status.checked < b->born)
+                                    << i);
+    }
+}
+
+static void
 link_follow(const struct region_input *in, unsigned i, struct region_report_tail *tail)
 {
     struct region_link *l = &in->link[i];
@@ -188,6 +204,7 @@ region_backlog_end(const struct region_input *in, struct region_backlog_marks m)
         struct region_link *l = &in->link[i];
 
         l->reached = num_max_u64(l->reached, num_max_u64(b->reached, m.synced_until[i]));
+        predecessor_judge(in, i);
         link_follow(in, i, &tail);
     }
     if (b->is_judged && in->now >= b->save_at) {

@@ -8,10 +8,12 @@
  *
  * - a queue overflows, or a deletion cannot be queued;
  * - a member ends with a delete that no other node has. Each replica queues a delete, so that takes
- *   a second end, or a replica that was away;
+ *   a second end, or a replica that was away. A member that stops hands its deletes over;
  * - a member returns from files that say so, or that say that deletes waited when all replicas of
  *   some keys ended (node/core/region_facts.h). After a crash of those, the files may also lack
  *   the last deletes that this region has acknowledged;
+ * - the region has known an earlier cluster of this name, and was out of reach when this one began
+ *   without files. The cut may be older than the end of that cluster, and of its queues;
  * - a member does not list the region, or has release 0.5.0;
  * - this region ignores a delete, because its pools differ;
  * - the region's address leads to another cluster than before.

@@ -133,11 +133,11 @@ region_compare_step(struct region_compare *c, struct region_marks *m, const stru
 }
 
 unsigned
-region_compare_percent(const struct region_compare *c, const struct node *n)
+region_compare_percent(const struct region_compare *c, const struct region_input *in)
 {
-    const struct pools *p = settings_pools(n->settings);
-    bool has_both = region_marks_lag(p, POOL_REGIONS_WRITES) >= 0 &&
-                    region_marks_lag(p, POOL_REGIONS_DELETES) >= 0;
+    const struct node *n = in->node;
+    bool has_both =
+        in->lag >= 0 && region_marks_lag(settings_pools(n->settings), POOL_REGIONS_WRITES) >= 0;
     unsigned percent = c->cursor != 0 ? store_scan_percent(n->store, c->cursor) : 0;
 
     if (c->pass == REGION_PASS_DUE) {

@@ -39,4 +39,4 @@ struct region_compare {
  * at once. */
 bool region_compare_step(struct region_compare *c, struct region_marks *m,
                          const struct region_input *in, unsigned link, struct store_ctx *ctx);
-unsigned region_compare_percent(const struct region_compare *c, const struct node *n);
+unsigned region_compare_percent(const struct region_compare *c, const struct region_input *in);

@@ -19,6 +19,7 @@ struct region_job {
     struct region_entry entry;
     enum region_job_kind kind;
     uint32_t charge; /* in asked_bytes */
+    bool is_handed;  /* the last command went to the own region instead */
     char key[];
 };
 
@@ -133,12 +134,19 @@ job_options(const struct region_link *l, const struct region_job *j, struct slic
     return judges && !regions_take_flushes(n, pool) ? REGION_OPTION_NO_FLUSHES : 0;
 }
 
+static bool
+link_hands_over(const struct region_link *l)
+{
+    return l->context->hands_over && !l->keeps_deletes && !region_link_is_own(l) &&
+           region_link_is_away(l) && l->side[REGION_HERE].conn.state == REGION_CONN_OPEN;
+}
+
 /* r: the record of a STORE or a KEEP, or else NULL. */
 static void
 job_ask(struct region_link *l, struct region_job *j, const struct record *r)
 {
     const struct region_entry *e = &j->entry;
-    struct region_link_side *side = &l->side[steps[e->step].side];
+    struct region_link_side *side = &l->side[j->is_handed ? REGION_HERE : steps[e->step].side];
     struct record record = r != NULL ? *r : (struct record){ .touches = e->touches };
     bool has_as_of = r != NULL || e->step == REGION_STEP_JUDGE || e->step == REGION_STEP_PREFIX ||
                      e->step == REGION_STEP_DELETE;
@@ -148,6 +156,10 @@ job_ask(struct region_link *l, struct region_job *j, const struct record *r)
     if (r == NULL && e->step != REGION_STEP_READ) {
         record.version = e->version + (e->step == REGION_STEP_DROP);
         record.client_flags = job_options(l, j, record.key);
+    }
+    if (j->is_handed) {
+        record.client_flags |= REGION_OPTION_HANDED;
+        record.touches = region_list_tag(l->region.name);
     }
     /* Values may have grown since they were queued, and fill the buffer. */
     if (side->conn.state != REGION_CONN_OPEN || side->conn.out.len > 2 * WINDOW_BYTES ||
@@ -202,6 +214,7 @@ job_take_error(struct region_link *l, struct region_job *j, struct slice line)
 {
     enum region_step step = j->entry.step;
 
+    l->keeps_deletes |= j->is_handed;
     if (step == REGION_STEP_WALK) {
         walk_give_up(l, j);
         /* Each of the next ones would take seconds to fail, and hold up the repeated deletes. */
@@ -435,6 +448,13 @@ region_link_is_away(const struct region_link *l)
     return !region_link_is_up(l) && l->context->now - l->status_at > REGION_LINK_AWAY;
 }
 
+bool
+region_link_is_sending(const struct region_link *l)
+{
+    return link_hands_over(l) ? l->deletes.count + l->jobs[REGION_JOB_DELETE] > 0
+                              : !region_link_is_away(l) && region_link_queued(l) > 0;
+}
+
 /* Returns NULL if the queue is empty, or has to wait. */
 static struct region_job *
 queue_take(struct region_link *l, struct region_queue *q, enum region_job_kind kind)
@@ -454,8 +474,9 @@ static struct region_job *
 job_next(struct region_link *l)
 {
     bool is_up = region_link_is_up(l);
+    bool takes_deletes = is_up || (l->is_skewed && sides_are_open(l)) || link_hands_over(l);
 
-    if (l->asked_bytes >= WINDOW_BYTES || !(is_up || (l->is_skewed && sides_are_open(l)))) {
+    if (l->asked_bytes >= WINDOW_BYTES || !takes_deletes) {
         return NULL;
     }
     struct region_job *j = jobs_take(&l->ready_deletes);
@@ -482,7 +503,10 @@ region_link_send(struct region_link *l)
         jobs_add(j->kind == REGION_JOB_DELETE ? &l->ready_deletes : &l->ready, j);
     }
     while ((j = job_next(l)) != NULL) {
-        if (j->entry.step == REGION_STEP_PREFIX && j->entry.stamp < l->unlisted_until) {
+        j->is_handed = link_hands_over(l);
+        l->is_full |= j->is_handed; /* the gap covers the logouts, and the wait for the others */
+        if ((j->entry.step == REGION_STEP_PREFIX && j->entry.stamp < l->unlisted_until) ||
+            (j->is_handed && !region_entry_is_delete(&j->entry))) {
             job_end(l, j);
         } else if (j->entry.step == REGION_STEP_WALK && l->context->now < l->walk_at) {
             walk_give_up(l, j);

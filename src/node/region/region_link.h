@@ -8,6 +8,7 @@
  *
  * Deletes have a queue of their own, so they go first, and writes cannot crowd them out. They also
  * go while the clocks differ. A queue keeps a key once. region_link_status.c decides what may go.
+ * A node that stops while the region is away hands its deletes to the primaries of their keys.
  *
  * Private to node/region/. Tested in t/sim/regions.c and t/fuzz/regions.c.
  */
@@ -44,6 +45,7 @@ struct region_link_context {
     uint64_t mark;
     uint32_t cluster;    /* the identity of the own one; 0: unknown */
     bool has_old_region; /* the last status of some link was one of release 0.5.0 */
+    bool hands_over;     /* this node stops, and the members' release can take its deletes */
     uint64_t conn_numbers;
 };
 
@@ -68,6 +70,7 @@ struct region_link {
     usec_t walk_at; /* a deletion by prefix has failed, so comparisons replace them until then */
     bool is_full;   /* it drops changes until it has sent all earlier ones */
     bool has_lost;  /* the agent is to declare a gap, and clears it */
+    bool keeps_deletes; /* no other node has taken them over */
     /* As region_backlog.h says. The first two are stamps of deletes that were queued. */
     uint64_t deletes_until, sole_until, dropped, reached;
     uint64_t sent_bytes, received_bytes;
@@ -79,6 +82,7 @@ struct region_link {
     bool redials;                /* the connection is to be replaced */
     bool has_news;               /* a status has come; the agent clears it */
     bool was_away;               /* before that status */
+    bool began_apart;            /* the region was out of reach before the first one */
     usec_t status_at, ask_at, asked_at;
     uint64_t asked_clock;
     uint64_t unlisted_until; /* the region has not listed this one then, and gets no older flush */
@@ -116,6 +120,8 @@ void region_link_send(struct region_link *l);
 bool region_link_is_up(const struct region_link *l);
 /* True if it has been down for longer than a new connection takes. */
 bool region_link_is_away(const struct region_link *l);
+/* True while a stop has to wait for it. */
+bool region_link_is_sending(const struct region_link *l);
 /* Returns the deletes, changes and checks that are not acknowledged. */
 uint64_t region_link_queued(const struct region_link *l);
 /* Returns the lowest stamp of those, or UINT64_MAX. */

@@ -334,11 +334,8 @@ mark_move(struct region_marks *m, const struct region_input *in)
     m->own.mark = advances ? num_max_u64(synced, lowest) : lowest;
     store_set_region_mark(in->node->store, region_marks_as_of(m));
     /* A question about a pool with deletes reaches back by its lag. */
-    usec_t lag = region_marks_lag(settings_pools(in->node->settings), POOL_REGIONS_DELETES);
-
-    store_hold_removals(
-        in->node->store,
-        store_version_of_time(store_time_of(num_min_u64(hold, m->own.mark)) - (lag > 0 ? lag : 0)));
+    store_hold_removals(in->node->store, region_version_after(num_min_u64(hold, m->own.mark),
+                                                              in->lag > 0 ? -in->lag : 0));
 }
 
 bool

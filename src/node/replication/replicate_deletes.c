@@ -18,7 +18,7 @@ static void
 delete_queue(struct worker *w, struct region_entry e, struct slice key)
 {
     const struct pool *pool = regions_pool_of(settings_pools(w->node->settings), key);
-    bool is_own = e.step == REGION_STEP_DELETE;
+    bool is_own = e.step == REGION_STEP_DELETE || e.step == REGION_STEP_PREFIX;
     bool repeats = !is_own || (pool != NULL && pool->repeats_at_home);
     uint8_t regions = (uint8_t)((is_own ? REGION_WAITING_OTHERS : 0) | repeats);
     struct region_waiting waiting = { regions, e.options & REGION_ENTRY_SOLE ? regions : 0 };
@@ -73,13 +73,13 @@ replicate_delete_for_regions(struct worker *w, struct region_entry e, struct sli
 void
 replicate_take_region_delete(struct worker *w, const struct record *r)
 {
+    uint32_t options = r->client_flags & (REGION_OPTION_FLUSH | REGION_OPTION_HANDED);
     struct region_entry e = { .step = (uint8_t)(r->client_flags >> STEP_SHIFT),
                               .stamp = r->version > 1 ? r->version : 0,
-                              .options =
-                                  (r->client_flags & REGION_OPTION_FLUSH) | REGION_ENTRY_COPY,
+                              .options = options | REGION_ENTRY_COPY,
                               .origin = r->touches };
 
-    if (e.step == REGION_STEP_WALK) {
+    if (e.step == REGION_STEP_WALK || e.step == REGION_STEP_PREFIX) {
         delete_queue(w, e, r->cas != 0 ? SLICE("") : r->key);
     } else if (e.step == REGION_STEP_DELETE || e.step == REGION_STEP_AGAIN) {
         delete_queue(w, e, r->key);

@@ -7,8 +7,7 @@
 #include "settings/region_list.h"
 #include "store/store_replication.h"
 
-#define FAR_BEHIND     (60 * USEC_PER_SEC)
-#define DECLINED_SHOWN (3600 * USEC_PER_SEC)
+#define FAR_BEHIND (60 * USEC_PER_SEC)
 
 static void
 row_check(struct finding_list *l, const struct regions_row *row, usec_t clock)
@@ -64,13 +63,12 @@ region_findings_add(struct finding_list *l, const struct worker *w)
     bool is_set = region_list_is_set(n->settings);
     struct regions_row row[REGIONS_MAX];
     unsigned count = stats_regions_rows(n, row);
-    usec_t declined_at = atomic_load(&n->regions->declined_at);
 
     for (unsigned i = 1; i < count; i++) {
         row_check(l, &row[i], store_time_of(store_version_at(n->store, w->now)));
     }
     finding_list_add_if(l, FINDING_region_flushed,
-                        is_set && declined_at != 0 && w->now - declined_at < DECLINED_SHOWN);
+                        is_set && regions_flush_is_shown(n->regions, w->now));
     finding_list_add_if(l, FINDING_regions_unset,
                         travels && !is_set && settings_holds_keys(n->settings));
     finding_list_add_if(l, FINDING_foreign_flushes, count > 1 && sessions_follow_flushes(n));

@@ -200,19 +200,24 @@ region_notes_read(struct store *s, uint64_t *cursor, struct store_removals *ret)
 }
 
 void
-region_notes_narrow(struct store *s, struct slice key, uint64_t hash, struct removals_match *m)
+region_notes_narrow(struct store *s, const struct store_record *r, uint64_t hash,
+                    struct removals_match *m)
 {
     const struct pools *p = s->regions.pools[0];
     struct removals *table = s->regions.table;
     uint64_t unsorted = unsorted_until(&s->regions);
 
-    if (p == NULL || p->pool[pools_id_of(p, key)].regions != POOL_REGIONS_WRITES) {
+    if (p == NULL || p->pool[pools_id_of(p, r->key)].regions != POOL_REGIONS_WRITES) {
         return;
     }
-    struct removals_match here = removals_find(table, key, hash);
+    struct removals_match here = removals_find(table, r->key, hash);
+    /* Only this table has the tombstones that a flush has taken. Otherwise both must doubt. */
+    bool is_flushed = store_has_flushed(s, r->key, r->version);
 
-    m->own = num_max_u64(here.own, num_min_u64(m->own, unsorted));
-    m->learned = num_max_u64(here.learned, num_min_u64(m->learned, unsorted));
+    m->own = num_max_u64(is_flushed ? here.own : 0,
+                         num_min_u64(m->own, num_max_u64(here.own, unsorted)));
+    m->learned = num_max_u64(is_flushed ? here.learned : 0,
+                             num_min_u64(m->learned, num_max_u64(here.learned, unsorted)));
     if (removal_note_outdates(&here.exact, m->exact.version, m->exact.touches)) {
         m->exact = here.exact;
     }

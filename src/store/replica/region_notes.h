@@ -4,8 +4,9 @@
  *
  * A second table of removals (removals.h) has only the keys of pools with regions=writes. Other
  * regions' records are judged by it, so expiries and evictions in other pools cast no doubt on
- * them. The first table has those keys too. It decides up to the version `unsorted_until`, below
- * which nodes and files of release 0.5.0 may have brought removals that the second one lacks.
+ * them. The first table has those keys too, and keeps level one apart from the sessions, so a doubt
+ * needs both. The first decides alone up to the version `unsorted_until`, below which nodes and
+ * files of release 0.5.0 may have brought removals that the second one lacks.
  *
  * Earlier releases must not misread the notes. So the words of this table have a scale above their
  * range, which they ignore, and single numbers travel as the versions of keys with reserved hashes.
@@ -43,5 +44,5 @@ bool region_notes_take(struct store *s, const struct removal_note *note, bool is
 /* As removals_read(). */
 bool region_notes_read(struct store *s, uint64_t *cursor, struct store_removals *ret);
 /* Lowers the doubts of the first table to those that matter to another region's record. */
-void region_notes_narrow(struct store *s, struct slice key, uint64_t hash,
+void region_notes_narrow(struct store *s, const struct store_record *r, uint64_t hash,
                          struct removals_match *m);

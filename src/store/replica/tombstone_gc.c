@@ -136,7 +136,7 @@ tombstone_gc_judge(struct store *s, uint64_t hash, const struct store_record *r)
     struct removals_match m = removals_find(&s->removals, r->key, hash);
 
     if (r->import == STORE_IMPORT_REGION) {
-        region_notes_narrow(s, r->key, hash, &m);
+        region_notes_narrow(s, r, hash, &m);
     }
     bool own = !(r->ignores & STORE_DOUBTS_OWN) && doubt_applies(m.own, r);
     bool learned = !(r->ignores & STORE_DOUBTS_LEARNED) &&

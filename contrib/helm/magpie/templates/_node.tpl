@@ -16,8 +16,8 @@ meant yes.  The workload cannot tell, because some upgrades replace it.
 {{- $old := lookup "v1" "Service" .Release.Namespace (print $name "-regions") }}
 {{- if $old }}
 {{- dig "annotations" "magpie/region-flush" "yes" $old.metadata }}
-{{- else if and .Release.IsUpgrade (not (lookup "v1" "Service" .Release.Namespace (print $name "-nodes"))) }}
-{{- /* Helm does not see the release, which may be a region already. */ -}}
+{{- else if not (and .Values.region (lookup "v1" "Secret" .Release.Namespace "")) }}
+{{- /* Even an empty list is missing, so Helm sees no cluster.  The region may exist. */ -}}
 yes
 {{- else -}}
 no
