@@ -305,6 +305,24 @@ def scale_down_hands_over_each_pool_that_fits() -> None:
         c.expect(sessions, "no session misses")
 
 
+def reserve_grows_for_the_sessions_that_are_handed_over() -> None:
+    """They end up on the last node, which has nearly filled its reserve with its own."""
+    with tempfile.NamedTemporaryFile("w") as pools:
+        pools.write(POOLS)
+        pools.flush()
+        with Machines(5, disks=True, memory_limit="8m", pools_file=pools.name) as c:
+            c.synced()
+            store(c.node(4), records(b"sess", 2250, VALUE))
+            store(c.node(4), records(b"old", 8000, VALUE))
+            c.synced()
+            for index in range(4):
+                c.leave(index)
+            store(c.node(4), records(b"page", 3000, VALUE))
+            with c.node(4).conn() as conn:
+                rows = conn.stats(b"pools")
+            tap.ok(rows["sessions:evictions"] == "0", "no session is evicted", rows)
+
+
 def most_nodes_serve_their_sessions_again_after_a_power_cut() -> None:
     """The third node has served on alone, which the other two cannot tell from its own crash."""
     with Machines(3, disks=True, replicas=3, write_level="all", fsync="always",
@@ -339,4 +357,5 @@ if __name__ == "__main__":
          status_names_the_absent_node_and_a_time_after_a_common_stop,
          status_names_all_absent_nodes_and_the_time_of_each_level,
          scale_down_hands_over_each_pool_that_fits,
+         reserve_grows_for_the_sessions_that_are_handed_over,
          most_nodes_serve_their_sessions_again_after_a_power_cut], sys.argv[1:])

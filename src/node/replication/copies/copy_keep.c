@@ -106,8 +106,21 @@ ring_part(const struct ring *r, uint16_t self, unsigned *ret_copies)
     return (float)own / CLUSTER_PARTITIONS;
 }
 
-/* The same on a ring of all members, even dead ones. With `lost`: on the next ring without that
- * node, and without its zone if this node is in another. */
+/* Returns the part of the keys that this node serves because none of their owners does. */
+static float
+fallback_part(const struct view *v)
+{
+    uint32_t step = v->placement == RING_NATIVE ? 1 : UINT32_MAX / CLUSTER_PARTITIONS;
+    unsigned own = 0;
+
+    for (uint32_t i = 0; i < CLUSTER_PARTITIONS && v->orphans; i++) {
+        own += !view_has_serving_owner(v, i * step) && view_primary_at(v, i * step) == v->self;
+    }
+    return (float)own / CLUSTER_PARTITIONS;
+}
+
+/* As ring_part(), on a ring of all members, even dead ones. With `lost`: on the next ring without
+ * that node, and without its zone if this node is in another. */
 static float
 members_part(const struct view *v, const struct member_info *lost, unsigned *ret_copies)
 {
@@ -172,6 +185,7 @@ copy_keep_follow_pools(struct node *n, const struct view *v)
         const struct member_info **at = &lost[!!strcmp(m->info.zone, v->node[v->self].info.zone)];
 
         rings += (m->is_superseded || m->state == MEMBER_LEFT) + 1024u * node_will_return(m);
+        rings += v->orphans && m->serving ? m->info.id : 0;
         if (m->in_next && m != &v->node[v->self] && (!*at || m->info.weight > (*at)->weight)) {
             *at = &m->info;
         }
@@ -186,7 +200,7 @@ copy_keep_follow_pools(struct node *n, const struct view *v)
     n->kept->rings = rings;
     if (now > 0 && whole > 0) { /* else it keeps its last part, for the records that it still has */
         store_set_pools_part(n->store, (uint32_t)((double)whole * POOLS_WHOLE) / copies,
-                             fmaxf(now / whole, 1));
+                             fmaxf((now + fallback_part(v)) / whole, 1));
         n->pools.loss_growth = worst / now;
     }
 }
