@@ -20,6 +20,7 @@ enum region_option {
     REGION_OPTION_SKEWED = 4,     /* ERASE, PREFIX: the clocks differ, so any version goes */
     REGION_OPTION_IDENTITY = 8,   /* STATUS: the version is the identity of the sender's cluster */
     REGION_OPTION_HANDED = 16,    /* DELETE, PREFIX: a member leaves it to the receiver to send */
+    REGION_OPTION_RELAYED = 32,   /* with HANDED: a third region has made it */
 };
 
 /* The regions that wait for deletes of one node, with a bit for each index. The own region waits

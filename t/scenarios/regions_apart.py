@@ -154,6 +154,42 @@ def rolling_restart_during_a_cut_hands_the_deletes_over():
             tap.is_(count(r["us"], ROWS), 1000, "and us keeps the refilled ones")
 
 
+def handed_delete_does_not_return_to_its_region():
+    with Regions("eu", "us", "ap", nodes=2) as r:
+        r.cut("eu")
+        write(r["ap"], ROWS, None)
+        write(r["ap"], ROWS, b"held")
+        tap.ok(poll(lambda: all(int(rows_of(node)["eu:queued"]) >= 1000
+                                for node in r.nodes(["us"]))), "us is to pass the deletes on")
+        r["us"].leave(0)
+        r["us"].restart(0)
+        r["us"].agree()
+        r.heal()
+        is_in_sync(r, "after the cut")
+        with r["eu"].conn() as c:
+            c.wait_seconds(3, shift=False)  # eu passes deletes on when it repeats them
+        is_in_sync(r, "after the lag")
+        tap.is_(count(r["ap"], ROWS), 1000, "ap keeps what it has stored since")
+
+
+def slow_start_without_a_cut_costs_no_row():
+    with Regions("eu", "us", nodes=2, pools=POOLS.replace("lag=1s", "lag=8s")) as r:
+        write(r["eu"], ROWS, b"row")
+        r["us"].power_off()
+        r["us"].restart(0)
+        r["us"].restart(1)
+        r["us"].agree()
+        write(r["us"], ROWS, b"row")
+        with r["us"].conn() as c:
+            c.wait_seconds(5, shift=False)
+        r["us"].rest()
+        r["us"].kill(1)
+        r["us"].restart(1)
+        r["us"].agree()
+        is_in_sync(r, "after the start")
+        tap.is_(count(r["eu"], ROWS), 1000, "eu keeps the rows that us has filled too")
+
+
 def region_that_starts_empty_during_a_cut_has_lost_its_deletes():
     for is_used in True, False:
         with Regions("eu", "us", nodes=2) as r:
@@ -313,7 +349,7 @@ def flush_stays_at_home_where_a_region_says_so():
             is_in_sync(r, "after it")
             tap.is_((count(r["eu"], SESSIONS), count(r["eu"], ROWS)), (1000, rows_left), line)
             tap.ok(poll(lambda: "region_flushed" in findings(r["us"])), "us warns of its lack")
-            tap.ok("before a flush" in r["us"].node(0).ctl("regions", "--wait", WAIT)[1],
+            tap.ok("local flush" in r["us"].node(0).ctl("regions", "--wait", WAIT)[1],
                    "also where users are moved")
             with r["eu"].conn() as c:
                 assert {c.ask(b"touch %s 900\r\n" % key) for key in SESSIONS} == {b"TOUCHED\r\n"}
@@ -420,6 +456,7 @@ if __name__ == "__main__":
              flush_hides_no_lost_delete, hot_keys_and_writes_crowd_out_no_delete,
              overflow_of_deletes_costs_only_the_region_that_missed_them,
              rolling_restart_during_a_cut_hands_the_deletes_over,
+             handed_delete_does_not_return_to_its_region, slow_start_without_a_cut_costs_no_row,
              region_that_starts_empty_during_a_cut_has_lost_its_deletes,
              expiries_in_a_cache_that_travels_end_no_session,
              expiries_in_a_local_pool_end_no_session, flush_stays_at_home_where_a_region_says_so,

@@ -226,7 +226,7 @@ delete_take_over(struct worker *w, const struct command *c)
         !pool_of(w, key, POOL_REGIONS_DELETES)) {
         return RPL_EXISTS;
     }
-    e.options |= REGION_OPTION_HANDED;
+    e.options |= c->client_flags & (REGION_OPTION_HANDED | REGION_OPTION_RELAYED);
     replicate_delete_for_regions(w, e, key, c->key);
     return RPL_DONE;
 }

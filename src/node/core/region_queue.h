@@ -8,6 +8,8 @@
 #pragma once
 #include "base/buf.h"
 #include "base/slice.h"
+#include "types/region.h"
+
 #include <stdint.h>
 
 /* The next command for a key. "There" is the other region. */
@@ -83,6 +85,13 @@ region_entry_is_delete(const struct region_entry *e)
 
     return has_prefix ? e->version == 0
                       : e->step == REGION_STEP_DELETE || e->step == REGION_STEP_AGAIN;
+}
+
+/* True for such a delete that a stopping member could not send. */
+static inline bool
+region_entry_is_handed(const struct region_entry *e)
+{
+    return region_entry_is_delete(e) && (e->options & REGION_OPTION_HANDED) != 0;
 }
 
 static inline size_t

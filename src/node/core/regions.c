@@ -26,7 +26,7 @@ regions_free(struct regions *r)
     if (r == NULL) {
         return;
     }
-    for (unsigned i = 0; i < NODE_WORKERS_MAX; i++) {
+    for (unsigned i = 0; i <= NODE_WORKERS_MAX; i++) {
         region_queue_fini(&r->inbox[i].queue);
     }
     buf_free(&r->members);
@@ -56,8 +56,10 @@ inbox_lose(struct worker *w, unsigned pools)
 void
 regions_queue(struct worker *w, struct region_entry e, struct slice key)
 {
-    struct regions_inbox *in = &w->node->regions->inbox[w->index];
-    size_t limit = regions_queue_limit(w->node) / w->node->worker_count;
+    bool is_handed = region_entry_is_handed(&e);
+    unsigned workers = w->node->worker_count;
+    struct regions_inbox *in = &w->node->regions->inbox[is_handed ? workers : w->index];
+    size_t limit = regions_queue_limit(w->node) / (is_handed ? 1 : workers);
 
     e.key_len = (uint8_t)key.len;
     if (!region_list_is_set(w->node->settings)) {

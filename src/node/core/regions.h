@@ -69,7 +69,8 @@ struct regions {
     _Atomic bool has_ignored;       /* a delete has come for a pool that does not travel here */
     _Atomic bool is_skewed;         /* this node's clock differs from those of all other regions */
     struct region_facts facts;
-    struct regions_inbox inbox[NODE_WORKERS_MAX];
+    /* The one after the workers' own takes the burst of deletes from a stopping member. */
+    struct regions_inbox inbox[NODE_WORKERS_MAX + 1];
 };
 
 /* Returns NULL if out of memory. */

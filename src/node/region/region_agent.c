@@ -230,13 +230,12 @@ node_stops(const struct view *v)
     return v->node[v->self].info.phase == PHASE_DRAINING && !view_is_serving(v);
 }
 
-/* Takes a delete that a stopping member could not send. */
 static void
 handed_route(struct region_agent *a, struct region_entry e, const char *key)
 {
     uint16_t waiting = e.origin;
 
-    e.origin = region_list_tag(a->context.name);
+    e.origin = e.options & REGION_OPTION_RELAYED ? 0 : region_list_tag(a->context.name);
     e.stamp = a->in.clock - 1;
     for (unsigned i = 1; i < a->in.count; i++) {
         if (region_list_tag(a->link[i].region.name) == waiting) {
@@ -250,7 +249,7 @@ entry_route(struct region_agent *a, struct region_entry e, const char *key)
 {
     bool stays = e.step == REGION_STEP_AGAIN || e.step == REGION_STEP_WALK;
 
-    if (region_entry_is_delete(&e) && (e.options & REGION_OPTION_HANDED)) {
+    if (region_entry_is_handed(&e)) {
         handed_route(a, e, key);
         return;
     }
@@ -310,7 +309,7 @@ inboxes_drain(struct region_agent *a)
     unsigned lost = 0;
     struct region_entry e;
 
-    for (unsigned i = 0; i < a->in.node->worker_count; i++) {
+    for (unsigned i = 0; i <= a->in.node->worker_count; i++) {
         struct regions_inbox *inbox = &a->in.node->regions->inbox[i];
         struct region_queue empty = a->drained;
 

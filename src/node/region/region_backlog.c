@@ -3,6 +3,7 @@
 #include "store/store_replication.h"
 
 #define SAVE_EVERY (250 * USEC_PER_MSEC)
+#define APART_MIN  (4 * USEC_PER_SEC) /* a first contact may be slow without a cut */
 
 void
 region_backlog_init(struct region_backlog *b, const struct node *n)
@@ -131,19 +132,26 @@ restored_judge(const struct region_input *in)
     b->is_judged = true;
 }
 
+/* True if the region has been in sync with an earlier cluster of this name, but not with this. */
+static bool
+region_knew_predecessor(const struct region_input *in, const struct region_status *s)
+{
+    return s->mark != 0 && s->mark < in->backlog->born && (s->checked != 0 || in->count == 2);
+}
+
 static void
 predecessor_judge(const struct region_input *in, unsigned i)
 {
-    const struct region_backlog *b = in->backlog;
     struct region_link *l = &in->link[i];
 
-    if (l->status_at == 0) {
-        l->began_apart |= b->restored_at == 0 && b->born != 0 && l->trouble != REGION_REFUSED &&
-                          in->clock > region_version_after(b->born, REGION_LINK_AWAY);
-    } else if (l->began_apart) {
-        l->began_apart = false;
-        region_backlog_drop(in, (unsigned)(l->status.checked != 0 && l->status.checked < b->born)
-                                    << i);
+    if (l->status_at != 0) {
+        if (l->apart_until - l->apart_from > APART_MIN && region_knew_predecessor(in, &l->status)) {
+            region_backlog_drop(in, 1u << i);
+        }
+        l->apart_from = l->apart_until = 0;
+    } else if (l->cluster == 0 && in->backlog->restored_at == 0 && in->backlog->born != 0) {
+        l->apart_from = l->apart_from != 0 ? l->apart_from : in->now;
+        l->apart_until = in->now;
     }
 }
 

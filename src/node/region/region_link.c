@@ -138,7 +138,8 @@ static bool
 link_hands_over(const struct region_link *l)
 {
     return l->context->hands_over && !l->keeps_deletes && !region_link_is_own(l) &&
-           region_link_is_away(l) && l->side[REGION_HERE].conn.state == REGION_CONN_OPEN;
+           region_link_is_away(l) && !l->is_skewed &&
+           l->side[REGION_HERE].conn.state == REGION_CONN_OPEN;
 }
 
 /* r: the record of a STORE or a KEEP, or else NULL. */
@@ -158,7 +159,7 @@ job_ask(struct region_link *l, struct region_job *j, const struct record *r)
         record.client_flags = job_options(l, j, record.key);
     }
     if (j->is_handed) {
-        record.client_flags |= REGION_OPTION_HANDED;
+        record.client_flags |= REGION_OPTION_HANDED | (e->origin == 0 ? REGION_OPTION_RELAYED : 0);
         record.touches = region_list_tag(l->region.name);
     }
     /* Values may have grown since they were queued, and fill the buffer. */
@@ -525,9 +526,13 @@ entry_merge(struct region_queue *q, const struct region_entry *e, const char *ke
     bool is_of_key = e->step != REGION_STEP_PREFIX && e->step != REGION_STEP_WALK;
     struct region_entry have;
 
-    if (!is_of_key || e->step == REGION_STEP_JUDGE ||
-        !region_queue_find(q, slice_of(key, e->key_len), &have) || have.step != e->step) {
+    if (e->step == REGION_STEP_JUDGE || !region_queue_find(q, slice_of(key, e->key_len), &have) ||
+        have.step != e->step) {
         return false;
+    }
+    if (!is_of_key) { /* each stop hands over further copies */
+        return region_entry_is_handed(e) && have.version == 0 && have.origin == e->origin &&
+               ((have.options ^ e->options) & REGION_OPTION_FLUSH) == 0;
     }
     struct region_entry merged = e->version >= have.version ? *e : have;
 

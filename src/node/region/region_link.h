@@ -76,13 +76,13 @@ struct region_link {
     uint64_t sent_bytes, received_bytes;
     uint64_t listed_bytes; /* of the commands for comparisons, on either side */
 
-    struct region_status status; /* the last that was accepted */
-    bool is_accepted;            /* commands may go there */
-    bool is_skewed;              /* only deletes may, because the clocks differ */
-    bool redials;                /* the connection is to be replaced */
-    bool has_news;               /* a status has come; the agent clears it */
-    bool was_away;               /* before that status */
-    bool began_apart;            /* the region was out of reach before the first one */
+    struct region_status status;    /* the last that was accepted */
+    bool is_accepted;               /* commands may go there */
+    bool is_skewed;                 /* only deletes may, because the clocks differ */
+    bool redials;                   /* the connection is to be replaced */
+    bool has_news;                  /* a status has come; the agent clears it */
+    bool was_away;                  /* before that status */
+    usec_t apart_from, apart_until; /* it has tried in vain to get the first one; 0: not so */
     usec_t status_at, ask_at, asked_at;
     uint64_t asked_clock;
     uint64_t unlisted_until; /* the region has not listed this one then, and gets no older flush */

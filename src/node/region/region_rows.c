@@ -87,7 +87,7 @@ region_rows_make(const struct region_marks *m, const struct region_input *in, un
         (void)row_say(&row, row.state, "a second cluster with that name is refused");
     }
     if (regions_flush_is_shown(in->node->regions, in->now) && row.reason[0] == '\0') {
-        (void)row_say(&row, row.state, "values from before a flush of this region miss here");
+        (void)row_say(&row, row.state, "but its older values miss here, because of a local flush");
     }
     if (row.state == REGION_COMPARING && m->debt == REGION_OWES_NOTHING) {
         row.percent = region_compare_percent(c, in);

@@ -73,7 +73,8 @@ replicate_delete_for_regions(struct worker *w, struct region_entry e, struct sli
 void
 replicate_take_region_delete(struct worker *w, const struct record *r)
 {
-    uint32_t options = r->client_flags & (REGION_OPTION_FLUSH | REGION_OPTION_HANDED);
+    uint32_t options =
+        r->client_flags & (REGION_OPTION_FLUSH | REGION_OPTION_HANDED | REGION_OPTION_RELAYED);
     struct region_entry e = { .step = (uint8_t)(r->client_flags >> STEP_SHIFT),
                               .stamp = r->version > 1 ? r->version : 0,
                               .options = options | REGION_ENTRY_COPY,
