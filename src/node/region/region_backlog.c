@@ -63,6 +63,9 @@ index_in(const struct region_report *r, const struct region_link *l)
 void
 region_backlog_member_ended(const struct region_input *in, const struct region_report *r)
 {
+    if (r->digest == 0 && !in->backlog->is_judged) {
+        region_backlog_drop(in, UINT8_MAX); /* it may have run alone until this node started */
+    }
     for (unsigned i = 0; i < in->count; i++) {
         struct region_link *l = &in->link[i];
         unsigned at = index_in(r, l);

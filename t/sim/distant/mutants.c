@@ -77,7 +77,7 @@ __wrap_exec_region(struct exec_ctx *x, const struct command *c, struct reply *r)
 
     __real_exec_region(x, c, r);
     key_trace(m, c->key, (char[]){ (char)c->meta.mode, '\0' }, c->meta.new_cas, (int)r->code);
-    if (c->meta.mode == REGION_VERB_DELETE) {
+    if (c->meta.mode == REGION_VERB_DELETE && (c->client_flags & REGION_OPTION_HANDED) == 0) {
         checker_on_arrival(m, c->key, c->meta.vivify_ttl == 0);
     }
 }
