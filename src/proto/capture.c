@@ -6,6 +6,8 @@
 #define WAYS         16u        /* places that a flow can have in the table */
 #define JUMP_MAX     (1u << 26) /* bytes; a sequence number further away is of another connection */
 #define OWN_HOPS_MAX 7u         /* routers that the replay's own packets may have passed */
+#define COMPARED_MAX 8u         /* a flow's first packets tell whether it repeats another flow */
+#define CONTENT_MAX  64u        /* bytes; an interface may split a packet between its two views */
 
 enum { TLS_HANDSHAKE = 0x16, TLS_DATA = 0x17, TLS_MAJOR = 3, TLS_HEADER_SIZE = 5 };
 
@@ -200,6 +202,49 @@ flow_of(struct capture *c, const struct tcp_segment *s)
     return f;
 }
 
+/* Records a packet with data. Returns true if it has just been seen on another path. NAT changes
+ * neither the data nor the sequence numbers, which each connection draws at random. */
+static bool
+packet_is_translated(struct capture *c, struct capture_flow *f, const struct tcp_segment *s)
+{
+    struct addr ends[] = { s->source, s->destination };
+    size_t len = s->data.len < CONTENT_MAX ? s->data.len : CONTENT_MAX;
+    uint64_t content = hash_bytes(s->data.ptr, len) ^ ((uint64_t)s->seq << 32 | s->ack);
+
+    ends[0].port = 0;
+    uint64_t path = hash_bytes(ends, sizeof ends);
+
+    if (f->compared < COMPARED_MAX) {
+        f->compared++;
+        for (unsigned i = 0; i < CAPTURE_RECENT; i++) {
+            if (c->recent[i].content == content && c->recent[i].path != path) {
+                return true;
+            }
+        }
+    }
+    c->recent[c->recent_next].content = content;
+    c->recent[c->recent_next].path = path;
+    c->recent_next = (c->recent_next + 1) % CAPTURE_RECENT;
+    return false;
+}
+
+/* Returns true if the segment belongs to the second view of a connection. */
+static bool
+flow_skip_translated(struct capture *c, struct capture_flow *f, const struct tcp_segment *s)
+{
+    if (!f->is_translated && s->data.len > 0 && packet_is_translated(c, f, s)) {
+        c->tell(c->arg, CAPTURE_NAT, f, SLICE(""));
+        capture_end(c, f);
+        f->is_translated = true;
+        f->state = CAPTURE_IN_SYNC; /* so that flow_of() knows the replies */
+    }
+    if (f->is_translated) {
+        f->next_seq = s->seq;
+        f->used = s->flags & (TCP_FIN | TCP_RST) ? 0 : ++c->packets;
+    }
+    return f->is_translated;
+}
+
 void
 capture_add(struct capture *c, enum tcp_segment_link link, struct slice packet)
 {
@@ -217,6 +262,9 @@ capture_add(struct capture *c, enum tcp_segment_link link, struct slice packet)
     }
     if (has_own_ttl || memcmp(&s.source, &c->own, sizeof c->own) == 0) {
         f->state = CAPTURE_IN_SYNC; /* so that flow_of() knows the replies */
+        return;
+    }
+    if (flow_skip_translated(c, f, &s)) {
         return;
     }
     if ((int32_t)(s.seq - f->next_seq) > 0 && !(s.flags & TCP_RST)) { /* a gap */

@@ -2,7 +2,8 @@
  * capture.h - reassembles memcached commands from captured TCP segments, for "magpiectl shadow".
  *
  * A flow is the client's half of a TCP connection. Without its start, or after a gap, it resumes at
- * a packet that parses. A late packet counts as lost. One thread. Tested in t/unit/proto/capture.c.
+ * a packet that parses. A late packet counts as lost. A capture may show a connection before and
+ * after NAT; the flow that comes second is ignored. One thread. Tested in t/unit/proto/capture.c.
  */
 #pragma once
 #include "base/buf.h"
@@ -12,11 +13,13 @@
 #define CAPTURE_COMMAND_MAX (2u << 20)  /* bytes; a longer command is lost */
 #define CAPTURE_HELD_MAX    (64u << 20) /* bytes for the unfinished commands of all flows */
 #define CAPTURE_OWN_TTL     211u        /* marks the replay's own packets, also behind a NAT */
+#define CAPTURE_RECENT      1024u       /* packets that may lie between two views of one packet */
 
 enum capture_event {
     CAPTURE_COMMAND, /* a whole command with keys, a no-op or a flush */
     CAPTURE_LOGIN,   /* a flow's first such command, if it is a set of "USER PASSWORD" (-Y) */
     CAPTURE_TLS,     /* a TLS record */
+    CAPTURE_NAT,     /* the flow repeats another one with other addresses, and is ignored */
     CAPTURE_END,     /* the flow is closed or displaced; may be repeated */
 };
 
@@ -26,6 +29,8 @@ struct capture_flow {
     struct addr server;
     enum { CAPTURE_SEARCHING, CAPTURE_IN_SYNC } state; /* in sync: a command's start is known */
     bool has_told;                                     /* true after its first command or login */
+    bool is_translated;                                /* see CAPTURE_NAT */
+    uint8_t compared;                                  /* packets, with those of other flows */
     void *user[2];                                     /* for tell(); zeroed in a new flow */
     uint32_t first_seq, next_seq;
     struct buf held; /* the start of an unfinished command */
@@ -40,6 +45,11 @@ struct capture {
     struct addr own;         /* the client address of a connection to ignore, whatever its TTL */
     unsigned long long lost; /* bytes that were missing, unreadable or beyond a limit */
     uint64_t packets, held_bytes;
+    struct {
+        uint64_t content; /* hash of what NAT leaves as it is */
+        uint64_t path;    /* hash of both IP addresses and the server's port */
+    } recent[CAPTURE_RECENT];
+    unsigned recent_next;
     struct capture_flow flow[CAPTURE_FLOWS];
 };
 

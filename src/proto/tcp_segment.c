@@ -4,7 +4,8 @@
 enum { ETHERNET_SIZE = 14, COOKED_SIZE = 16, COOKED2_SIZE = 20, VLAN_SIZE = 4, TYPE_SIZE = 2 };
 enum { V4_SIZE = 20, V4_LENGTH = 2, V4_FRAGMENT = 6, V4_TTL = 8, V4_PROTOCOL = 9, V4_SOURCE = 12 };
 enum { V6_SIZE = 40, V6_LENGTH = 4, V6_PROTOCOL = 6, V6_TTL = 7, V6_SOURCE = 8 };
-enum { TCP_SIZE = 20, TCP_DESTINATION = 2, TCP_SEQ = 4, TCP_WORDS = 12, TCP_FLAGS = 13 };
+enum { TCP_SIZE = 20, TCP_DESTINATION = 2, TCP_SEQ = 4, TCP_ACKED = 8, TCP_WORDS = 12 };
+enum { TCP_FLAGS = 13 };
 /* Values and masks of fields. */
 enum { TYPE_V4 = 0x0800, TYPE_V6 = 0x86dd, TYPE_VLAN = 0x8100, TYPE_OUTER_VLAN = 0x88a8 };
 enum { PROTOCOL_TCP = 6, V4_WORDS_MASK = 0x0f, V4_FRAGMENT_MASK = 0x3fff };
@@ -36,6 +37,7 @@ tcp_parse(struct slice ip, size_t ip_size, size_t total, struct tcp_segment *s)
     s->data = slice_of(ip.ptr + data_at, end - data_at);
     s->flags = field(ip, ip_size + TCP_FLAGS, 1);
     s->seq = field(ip, ip_size + TCP_SEQ, 4) + (s->flags & TCP_SYN ? 1 : 0);
+    s->ack = field(ip, ip_size + TCP_ACKED, 4);
     if (total > ip.len) {
         s->flags &= TCP_SYN | TCP_ACK;
     }

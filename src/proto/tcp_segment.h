@@ -14,6 +14,7 @@ enum { TCP_FIN = 1, TCP_SYN = 2, TCP_RST = 4, TCP_PSH = 8, TCP_ACK = 16 };
 struct tcp_segment {
     struct addr source, destination;
     uint32_t seq;      /* sequence number of the first byte of data, also after a SYN */
+    uint32_t ack;      /* acknowledgment number */
     unsigned flags;    /* only SYN and ACK if the capture has truncated the packet */
     unsigned ttl;      /* or IPv6's hop limit */
     struct slice data; /* points into the packet */

@@ -89,6 +89,37 @@ def each_format_and_protocol_arrives():
             tap.ok(large in s.once(b"get t%s\r\n" % name), "a value of many packets is whole")
 
 
+def connection_behind_nat_is_replayed_once():
+    def views(*flows):
+        """Each packet in each view.  The later views lag behind, as after a queue."""
+        writes = [b"set n 0 0 1\r\n0\r\n"] + [b"incr n 1\r\n"] * 20
+        return [one for at in range(0, 21, 3) for flow in flows
+                for data in writes[at:at + 3] for one in flow.send(data)]
+
+    inside = ("198.51.100.2", 11211)
+    with Server() as s:
+        for name, flows, count in (
+                ("another server address", (Flow(40000), Flow(40000, inside)), 21),
+                ("three views", (Flow(40000), Flow(40001, inside), Flow(7, (inside[0], 9))), 21),
+                ("two real connections", (Flow(40000), Flow(40000, inside, seq=7777)), 42)):
+            code, verdict, said = shadow(s, pcap(views(*flows)))
+            tap.is_((code, verdict.get("commands"), verdict.get("lost_bytes")), (DONE, count, 0),
+                    name, said)
+        refused(shadow(s, pcap(views(Flow(40000), Flow(40000, ("127.0.0.1", s.port))))),
+                "the target itself", "the target behind NAT")
+
+
+def mostly_skipped_input_fails():
+    with Server() as s:
+        for lost, want in (5, DONE), (500, NO):
+            flow = Flow(40000)
+            packets = flow.syn() + flow.send(text_set(b"a"))
+            flow.send(bytes(lost))
+            code, _, said = shadow(s, pcap(packets + flow.send(text_set(b"b"))))
+            tap.is_((code, "packets are missing" in said), (want, want == NO),
+                    "%d bytes are lost" % lost, said)
+
+
 def verdict_has_errors_latency_and_all_nodes():
     data = b"".join(text_set(b"k%d" % i) for i in range(50)) + b"incr k1 1\r\nincr k2 1\r\n"
     with Cluster(3) as cluster, cluster.gateway() as gateway:
@@ -312,6 +343,7 @@ def main():
              file_with_many_connections_is_not_skipped, wrong_target_or_capture_is_refused,
              target_with_tls_and_login_gets_both_protocols, interrupt_prints_the_verdict,
              frozen_target_does_not_block_the_pipe, dead_target_has_unknown_figures,
+             connection_behind_nat_is_replayed_once, mostly_skipped_input_fails,
              dead_or_restarted_node_is_in_the_verdict, takeover_ends_a_running_replay,
              limit_of_open_files_only_rises, tenant_works_as_the_target,
              dead_node_is_seen_through_a_tenants_gateway, node_that_cannot_be_asked_is_unknown,

@@ -121,7 +121,7 @@ event_take(void *arg, enum capture_event event, struct capture_flow *f, struct s
         }
     } else if (!f->has_told && is_target(s, &f->server)) {
         s->failure = "the captured server is the target itself; check -s and tcpdump's filter";
-    } else if (!s->failure) {
+    } else if (event != CAPTURE_NAT && !s->failure) {
         void **slot = &f->user[shadow_links_protocol(bytes)];
 
         s->bytes += bytes.len;

@@ -5,7 +5,8 @@
 #include "ctl/commands/commands.h"
 #include <math.h>
 
-#define UPTIME_SLACK 3 /* seconds, for rounding and slow replies */
+#define UPTIME_SLACK 3  /* seconds, for rounding and slow replies */
+#define SKIPPED_MAX  50 /* percent; a replay of less says little about the traffic */
 
 struct figures {
     double errors, unanswered, p50_us, p99_us, mib, items, nodes, lost_nodes, unknown_nodes;
@@ -152,6 +153,18 @@ json_print(const struct shadow_counts *n, const struct figures *f, struct err_de
     return output_end(&out, d);
 }
 
+static void
+skipped_explain(const struct shadow_counts *n)
+{
+    fflush(stdout);
+    fprintf(stderr, "magpiectl: skipped %.0f %% of the input, because %s\n", n->skipped_percent,
+            n->unsent_bytes > n->lost_bytes
+                ? "the target was too slow or out of reach, or the commands looked like logins; "
+                  "replay a file, which waits for the target"
+                : "packets are missing, truncated or of another protocol, or commands exceed "
+                  "2 MiB; check tcpdump's filter, leave out its -s, and raise its -B");
+}
+
 err_t
 shadow_verdict_print(struct subcommand_call *c, const struct shadow_sample *before,
                      const struct shadow_counts *n, enum subcommand_exit *ret, struct err_detail *d)
@@ -170,9 +183,13 @@ shadow_verdict_print(struct subcommand_call *c, const struct shadow_sample *befo
     } else {
         text_print(n, &f);
     }
+    bool is_mostly_skipped = n->skipped_percent > SKIPPED_MAX;
     bool has_trouble = f.errors > 0 || f.unanswered > 0 || f.lost_nodes > 0 ||
-                       f.unknown_nodes > 0 || n->failed_connections;
+                       f.unknown_nodes > 0 || n->failed_connections || is_mostly_skipped;
 
+    if (is_mostly_skipped) {
+        skipped_explain(n);
+    }
     *ret = has_trouble || n->commands == 0 ? SUBCOMMAND_NO : SUBCOMMAND_OK;
     return e ? e : printed;
 }
