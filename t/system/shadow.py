@@ -118,6 +118,10 @@ def mostly_skipped_input_fails():
             code, _, said = shadow(s, pcap(packets + flow.send(text_set(b"b"))))
             tap.is_((code, "packets are missing" in said), (want, want == NO),
                     "%d bytes are lost" % lost, said)
+        packets = [one for port, value in enumerate((b"a b", b"a b", b"c"), 40000)
+                   for one in Flow(port).whole(text_set(b"k", value))]
+        code, _, said = shadow(s, pcap(packets))
+        tap.ok(code == NO and "like a login" in said, "most commands look like logins", said)
 
 
 def verdict_has_errors_latency_and_all_nodes():

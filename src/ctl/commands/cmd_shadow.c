@@ -39,7 +39,7 @@ struct shadow {
     bool is_pipe;
     const char *failure; /* if set, the replay ends with this error */
     struct slice probe;  /* is sent each second */
-    unsigned long long commands, shown_commands, bytes, skipped_bytes;
+    unsigned long long commands, shown_commands, bytes, skipped_bytes, logins, login_bytes;
     usec_t probed_at, shown_at;
     char buffer[PIPE_BYTES];
 };
@@ -125,6 +125,8 @@ event_take(void *arg, enum capture_event event, struct capture_flow *f, struct s
         void **slot = &f->user[shadow_links_protocol(bytes)];
 
         s->bytes += bytes.len;
+        s->logins += event == CAPTURE_LOGIN;
+        s->login_bytes += event == CAPTURE_LOGIN ? bytes.len : 0;
         if (event != CAPTURE_LOGIN && shadow_links_send(&s->links, slot, bytes, s->is_pipe)) {
             s->commands++;
         } else {
@@ -141,6 +143,9 @@ counts_of(const struct shadow *s)
 
     n.failed_connections = s->links.failed_count;
     n.unsent_bytes = s->skipped_bytes + s->links.unsent_bytes;
+    n.logins = s->logins;
+    n.login_bytes = s->login_bytes;
+    n.sent_bytes = s->bytes > n.unsent_bytes ? s->bytes - n.unsent_bytes : 0;
     n.skipped_percent = total > 0 ? 100 * (double)(n.unsent_bytes + n.lost_bytes) / total : 0;
     return n;
 }

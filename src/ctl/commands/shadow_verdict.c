@@ -5,8 +5,7 @@
 #include "ctl/commands/commands.h"
 #include <math.h>
 
-#define UPTIME_SLACK 3  /* seconds, for rounding and slow replies */
-#define SKIPPED_MAX  50 /* percent; a replay of less says little about the traffic */
+#define UPTIME_SLACK 3 /* seconds, for rounding and slow replies */
 
 struct figures {
     double errors, unanswered, p50_us, p99_us, mib, items, nodes, lost_nodes, unknown_nodes;
@@ -153,16 +152,24 @@ json_print(const struct shadow_counts *n, const struct figures *f, struct err_de
     return output_end(&out, d);
 }
 
-static void
+/* Returns the reason if most of the input was skipped, or else NULL. A real login is no loss, and
+ * has a command after it. */
+static const char *
 skipped_explain(const struct shadow_counts *n)
 {
-    fflush(stdout);
-    fprintf(stderr, "magpiectl: skipped %.0f %% of the input, because %s\n", n->skipped_percent,
-            n->unsent_bytes > n->lost_bytes
-                ? "the target was too slow or out of reach, or the commands looked like logins; "
-                  "replay a file, which waits for the target"
-                : "packets are missing, truncated or of another protocol, or commands exceed "
-                  "2 MiB; check tcpdump's filter, leave out its -s, and raise its -B");
+    unsigned long long dropped = n->unsent_bytes - n->login_bytes;
+
+    if (n->logins > n->commands) {
+        return "a connection's first set looks like a login if its value has a blank; capture "
+               "longer connections";
+    }
+    if (dropped + n->lost_bytes <= n->sent_bytes) {
+        return NULL;
+    }
+    return dropped > n->lost_bytes
+               ? "the target was too slow or out of reach; replay a file, which waits for it"
+               : "packets are missing, truncated or of another protocol, or commands exceed "
+                 "2 MiB; check tcpdump's filter, leave out its -s, and raise its -B";
 }
 
 err_t
@@ -183,12 +190,13 @@ shadow_verdict_print(struct subcommand_call *c, const struct shadow_sample *befo
     } else {
         text_print(n, &f);
     }
-    bool is_mostly_skipped = n->skipped_percent > SKIPPED_MAX;
+    const char *skipped = skipped_explain(n);
     bool has_trouble = f.errors > 0 || f.unanswered > 0 || f.lost_nodes > 0 ||
-                       f.unknown_nodes > 0 || n->failed_connections || is_mostly_skipped;
+                       f.unknown_nodes > 0 || n->failed_connections || skipped != NULL;
 
-    if (is_mostly_skipped) {
-        skipped_explain(n);
+    if (skipped) {
+        fflush(stdout);
+        fprintf(stderr, "magpiectl: most of the input was skipped: %s\n", skipped);
     }
     *ret = has_trouble || n->commands == 0 ? SUBCOMMAND_NO : SUBCOMMAND_OK;
     return e ? e : printed;

@@ -15,6 +15,7 @@ struct shadow_sample {
 /* What the replay itself has counted. */
 struct shadow_counts {
     unsigned long long commands, unsent_bytes, lost_bytes, failed_connections;
+    unsigned long long logins, login_bytes, sent_bytes; /* unsent_bytes includes login_bytes */
     double skipped_percent;
 };
 
