@@ -55,6 +55,37 @@ def install_keeps_what_the_machine_has():
         refused("of another cluster", *node)
 
 
+def node_leaves_memcached_its_memory():
+    """The machine has 16,000 MiB."""
+    def installed(*processes):
+        proc = site.top / "m/proc"
+        shutil.rmtree(proc, ignore_errors=True)
+        proc.mkdir(parents=True)
+        (proc / "meminfo").write_text("MemTotal:       16384000 kB\n")
+        for pid, (line, resident_mib) in enumerate(processes):
+            (proc / str(pid)).mkdir()
+            for name, text in (("comm", line.split()[0] + "\n"),
+                               ("cmdline", line.replace(" ", "\0") + "\0"),
+                               ("status", f"Name:\tx\nVmRSS:\t {resident_mib * 1024} kB\n")):
+                (proc / str(pid) / name).write_text(text)
+        assert site.install("node", "m", NET + "1")[0] == 0
+        text = (site.top / "m/etc/magpie/magpie.conf").read_text()
+        return re.search(r"memory_limit = (\w+)", text)[1]
+
+    with Site() as site:
+        site.init("N1")
+        for processes, want, why in (
+                ([("memcached -m 12000 -p 11211", 5)], "3000m", "memcached will still grow"),
+                ([("memcached -m4000", 5), ("memcached --memory-limit=4000", 5)], "6000m", "two"),
+                ([("memcached", 8000)], "6000m", "its limit was raised at run time"),
+                ([("memcached -m 99999", 5)], "2m", "it leaves nothing"),
+                ([("java -m 12000", 8000)], "auto", "memcached has stopped")):
+            tap.is_(installed(*processes), want, why)
+        conf = site.cache / "node/magpie.conf"
+        conf.write_text(conf.read_text().replace("= auto", "= 9g"))
+        tap.is_(installed(("memcached -m 12000", 5)), "9g", "the operator's number stays")
+
+
 def install_reads_tar_and_starts_the_unit():
     """A script stands in for systemctl."""
     def tar(*names):
@@ -156,4 +187,4 @@ if __name__ == "__main__":
     program_exists()
     tap.run([install_keeps_what_the_machine_has, install_reads_tar_and_starts_the_unit,
              own_address_is_found_if_one_machine_has_it, each_tar_format_gives_the_same_files,
-             bad_archive_is_refused])
+             node_leaves_memcached_its_memory, bad_archive_is_refused])

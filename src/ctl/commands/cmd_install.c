@@ -11,6 +11,7 @@
 #include "ctl/cli/server_request.h"
 #include "ctl/commands/commands.h"
 #include "ctl/setup/machines.h"
+#include "ctl/setup/memory_share.h"
 #include "encoding/tar.h"
 #include <pwd.h>
 #include <stdlib.h>
@@ -212,6 +213,7 @@ member_install(struct install *in, const char *conf, const char *host)
         file_install(in, "region.password", FILE_SET_SERVICE);
         file_install(in, "region-ca.pem", FILE_SET_PUBLIC);
     }
+    conf = memory_share_apply(s, conf);
     if (own->zone) {
         conf = file_set_text(s, "zone = %s\n%s", own->zone, conf);
     }

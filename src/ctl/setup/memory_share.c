@@ -1,0 +1,131 @@
+#include "ctl/setup/memory_share.h"
+#include "base/lines.h"
+#include "base/num.h"
+#include "settings/settings.h"
+
+#include <dirent.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+
+#define MIB_SHIFT     20
+#define FILE_BYTES    8192
+#define MEMCACHED_MIB 64 /* its default */
+#define DIGITS_MAX    12 /* so that no sum overflows */
+
+/* Returns the start of a file, which is empty if it cannot be read. Valid until room is reused. */
+static struct slice
+text_read(const char *folder, const char *name, char room[FILE_BYTES])
+{
+    char path[PATH_MAX];
+    bool fits = (size_t)snprintf(path, sizeof path, "%s/%s", folder, name) < sizeof path;
+    FILE *file = fits ? fopen(path, "re") : NULL;
+    size_t len = file ? fread(room, 1, FILE_BYTES, file) : 0;
+
+    if (file) {
+        fclose(file);
+    }
+    return slice_of(room, len);
+}
+
+/* Returns the number after the label at the start of a line, or 0. */
+static uint64_t
+number_find(struct slice text, const char *label)
+{
+    while (text.len > 0) {
+        struct slice line = slice_take(&text, '\n');
+        uint64_t number;
+
+        if (slice_starts(line, slice_of(label, strlen(label)))) {
+            line = slice_before(lines_trim(slice_from(line, strlen(label))), ' ');
+            return line.len <= DIGITS_MAX && num_parse_u64(line, &number) ? number : 0;
+        }
+    }
+    return 0;
+}
+
+/* Returns memcached's -m. A NUL ends each argument. */
+static uint64_t
+limit_find(struct slice arguments)
+{
+    uint64_t mib = MEMCACHED_MIB;
+
+    while (arguments.len > 0) {
+        struct slice word = slice_take(&arguments, '\0');
+        bool has_own_word = slice_is_listed(word, "-m --memory-limit", ' ');
+        uint64_t given = has_own_word
+                             ? number_find(slice_take(&arguments, '\0'), "")
+                             : number_find(word, "-m") + number_find(word, "--memory-limit=");
+
+        mib = given > 0 ? given : mib;
+    }
+    return mib;
+}
+
+/* Returns the MiB that all memcached processes have, or may still take. */
+static uint64_t
+memcached_mib(const char *root)
+{
+    char proc[PATH_MAX], folder[PATH_MAX + NAME_MAX + 1], room[FILE_BYTES];
+    uint64_t sum = 0;
+
+    snprintf(proc, sizeof proc, "%s/proc", root);
+    DIR *all = opendir(proc);
+
+    for (const struct dirent *one; all && (one = readdir(all)) != NULL;) {
+        snprintf(folder, sizeof folder, "%s/%s", proc, one->d_name);
+        if (slice_is(text_read(folder, "comm", room), "memcached\n")) {
+            uint64_t resident = number_find(text_read(folder, "status", room), "VmRSS:") / 1024;
+
+            sum += num_max_u64(resident, limit_find(text_read(folder, "cmdline", room)));
+        }
+    }
+    if (all) {
+        closedir(all);
+    }
+    return sum;
+}
+
+/* Returns the MiB of the machine, or of the container that stands for it; 0 if unknown. */
+static uint64_t
+machine_mib(const char *root)
+{
+    static const char *const limits[] = { "sys/fs/cgroup/memory.max",
+                                          "sys/fs/cgroup/memory/memory.limit_in_bytes" };
+    char room[FILE_BYTES];
+    uint64_t mib = number_find(text_read(root, "proc/meminfo", room), "MemTotal:") / 1024;
+
+    for (size_t i = 0; i < sizeof limits / sizeof *limits; i++) {
+        uint64_t limit = number_find(text_read(root, limits[i], room), "") >> MIB_SHIFT;
+
+        mib = limit > 0 ? num_min_u64(mib, limit) : mib;
+    }
+    return mib;
+}
+
+const char *
+memory_share_apply(struct file_set *s, const char *conf)
+{
+    const char *value = file_set_value(s, conf, "memory_limit", '='), *result = "";
+    uint64_t taken = memcached_mib(s->root), total = machine_mib(s->root);
+
+    if (!value || strcmp(value, "auto") != 0 || taken == 0 || total == 0) {
+        return conf;
+    }
+    uint64_t left = num_min_u64(total > taken ? total - taken : 1, SIZE_MAX >> MIB_SHIFT);
+    size_t mib = settings_memory_auto((size_t)left << MIB_SHIFT) >> MIB_SHIFT;
+
+    for (struct slice rest = slice_of(conf, strlen(conf)); rest.len > 0;) {
+        const char *line = file_set_copy(s, lines_take(&rest));
+
+        if (file_set_value(s, line, "memory_limit", '=')) {
+            line = file_set_text(s, "memory_limit = %zum  # beside memcached", mib);
+        }
+        result = file_set_text(s, "%s%s\n", result, line);
+    }
+    fprintf(stderr,
+            "magpiectl: memcached takes %" PRIu64 " of %" PRIu64 " MiB, so the node gets %zu MiB; "
+            "install again once memcached has stopped\n",
+            taken, total, mib);
+    return result;
+}

@@ -1,0 +1,12 @@
+/*
+ * memory_share.h - fits a node's memory beside the memcached processes of its machine.
+ *
+ * The node cannot do that itself, because its service sees no other process.
+ * Tested in t/system/ctl_install.py.
+ */
+#pragma once
+#include "ctl/setup/file_set.h"
+
+/* Returns the configuration, with a number in place of "memory_limit = auto" if a memcached runs.
+ * Says so on standard error. Reads /proc and /sys below the root of the set. */
+const char *memory_share_apply(struct file_set *s, const char *conf);
