@@ -165,8 +165,13 @@ teams_write(struct init *init, const struct subcommand_call *c)
     struct file_set *s = &init->files;
     const char *word, *earlier = file_set_get(s, "node/pools");
 
-    for (unsigned at = 0; (word = subcommand_next_value(c, "team", &at));) {
-        teams_add(s, word, init->seeds);
+    /* A team with its own prefix shares its keys with "default", so it comes after that team. */
+    for (int has_prefix = 0; has_prefix <= 1; has_prefix++) {
+        for (unsigned at = 0; (word = subcommand_next_value(c, "team", &at));) {
+            if ((strchr(word, '=') != NULL) == has_prefix) {
+                teams_add(s, word, init->seeds);
+            }
+        }
     }
     /* The second condition completes a run that was interrupted after the pools. */
     if (!file_set_get(s, "node/pools") ||

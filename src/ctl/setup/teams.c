@@ -57,23 +57,133 @@ pool_add(struct file_set *s, const struct pools *pools, const char *line_start, 
     file_set_append(s, "node/pools", line);
 }
 
+/* Inserts text into the line of a listed pool, after the first `mark` from its name on. */
+static void
+pool_insert(struct file_set *s, const struct pool *pool, const char *mark, const char *more)
+{
+    const char *text = file_set_create(s, "node/pools", ""), *at = text;
+
+    if (s->error) {
+        return;
+    }
+    for (unsigned line = 1; line < pool->line; line++) {
+        at = strchr(at, '\n') + 1;
+    }
+    at = strstr(strstr(at, pool->name), mark) + strlen(mark);
+    text = file_set_text(s, "%.*s%s%s", (int)(at - text), text, more, at);
+    file_set_put(s, "node/pools", text, FILE_SET_PRIVATE);
+}
+
+static bool
+pool_has_user(const struct pools *pools, unsigned id, const char *team)
+{
+    for (const struct pool_tenant *t = pools->tenant; t < pools->tenant + pools->tenant_count;
+         t++) {
+        if (slice_is(t->name, team)) {
+            return t->right[id] == POOL_RIGHT_WRITE;
+        }
+    }
+    return false;
+}
+
+static const char *
+gateway_conf_name(struct file_set *s, const char *team)
+{
+    return file_set_text(s, "gateway-%s/magpied-gateway.conf", team);
+}
+
+/* True if the team has a gateway, and that adds no prefix. */
+static bool
+keeps_its_keys(struct file_set *s, const char *team)
+{
+    const char *conf = file_set_get(s, gateway_conf_name(s, team));
+
+    return conf && !file_set_value(s, conf, "key_prefix", '=');
+}
+
 static const char *
 team_prefix(struct file_set *s, const char *team)
 {
-    return strcmp(team, TEAMS_DEFAULT) == 0 ? "" : file_set_text(s, "%s:", team);
+    return strcmp(team, TEAMS_DEFAULT) == 0 || keeps_its_keys(s, team)
+               ? ""
+               : file_set_text(s, "%s:", team);
+}
+
+/* Returns the users of a team's new pool. */
+static const char *
+users_of(struct file_set *s, const char *team, bool is_shared)
+{
+    return is_shared && strcmp(team, TEAMS_DEFAULT) != 0
+               ? file_set_text(s, "%s," TEAMS_DEFAULT, team)
+               : team;
+}
+
+/* Gives a team the keys with this prefix, and the pools of "default" within it, such as sessions.
+ */
+static void
+prefix_claim(struct file_set *s, const struct pools *pools, const char *team, const char *prefix,
+             struct slice bytes)
+{
+    const struct pool *own = pools_find(pools, slice_of(team, strlen(team)));
+    const struct pool_prefix *outer = pools_prefix_of(pools, bytes);
+    bool is_given[POOLS_IDS] = { false };
+
+    if (outer && pool_has_user(pools, outer->pool, team)) {
+        return;
+    }
+    if (outer) {
+        file_set_fail(s, "--team %.64s=%.64s: these keys are in the pool %s; change node/pools",
+                      team, prefix, pools->pool[outer->pool].name);
+        return;
+    }
+    for (const struct pool_prefix *p = pools->prefix; p < pools->prefix + pools->prefix_count;
+         p++) {
+        if (slice_starts(p->bytes, bytes) && !is_given[p->pool] &&
+            strncmp(pools->pool[p->pool].name, TEAMS_DEFAULT ".", strlen(TEAMS_DEFAULT ".")) == 0 &&
+            pool_has_user(pools, p->pool, TEAMS_DEFAULT) && !pool_has_user(pools, p->pool, team)) {
+            pool_insert(s, &pools->pool[p->pool], "users=", file_set_text(s, "%s,", team));
+            is_given[p->pool] = true;
+        }
+    }
+    if (own && own->line > 0) {
+        pool_insert(s, own, own->name, file_set_text(s, " prefix=%s", prefix));
+    } else {
+        pool_add(s, pools, file_set_text(s, "%s prefix=%s", team, prefix),
+                 users_of(s, team, pool_is_listed(pools, TEAMS_DEFAULT)), TEAM_RESERVE);
+    }
+}
+
+static void
+own_prefix_add(struct file_set *s, const struct pools *pools, const char *team, const char *prefix)
+{
+    if (strcmp(team, TEAMS_DEFAULT) == 0 || server_request_check(prefix, "", NULL)) {
+        file_set_fail(s, "--team %.64s=%.64s: expected TEAM=PREFIX, not default and without blanks",
+                      team, prefix);
+    } else if (file_set_get(s, gateway_conf_name(s, team)) && !keeps_its_keys(s, team)) {
+        file_set_fail(s, "--team %.64s=%.64s: this team's gateway adds a prefix already", team,
+                      prefix);
+    } else {
+        /* The parser decodes the prefix, which may have escapes such as %20. */
+        struct pools *alone = pools_parse(s, file_set_text(s, "%s prefix=%s", team, prefix));
+
+        if (alone && alone->prefix_count > 0) {
+            prefix_claim(s, pools, team, prefix, alone->prefix[0].bytes);
+        }
+        pools_free(alone);
+    }
 }
 
 void
-teams_add(struct file_set *s, const char *team, const char *seeds)
+teams_add(struct file_set *s, const char *word, const char *seeds)
 {
-    const char *prefix = team_prefix(s, team), *pool = team;
+    size_t len = strcspn(word, "=");
+    const char *team = file_set_copy(s, slice_of(word, len)), *pool = team;
     const char *conf = file_set_text(
         s,
         "# A gateway that gives its clients one team's rights; see magpie.conf(5).\n"
         "join = %s\nlisten = 127.0.0.1\nthreads = 1\nhttp = no\n"
         "cluster_commands = no\ncluster_keys = /var/lib/magpied-gateway/tenant.keys\n",
         seeds);
-    size_t len = strlen(team);
 
     if (len == 0 || len > POOLS_NAME_MAX || strspn(team, NAME_LETTERS) != len || team[0] == '-' ||
         strcmp(team, "admin") == 0 || strcmp(team, REGION_LOGIN) == 0) {
@@ -82,19 +192,31 @@ teams_add(struct file_set *s, const char *team, const char *seeds)
             team);
         return;
     }
+    const char *prefix = word[len] == '=' ? "" : team_prefix(s, team);
+    struct pools *pools = pools_parse(s, file_set_get(s, "node/pools"));
+
     if (prefix[0] != '\0') {
         pool = file_set_text(s, "%s prefix=%s", team, prefix);
         conf = file_set_text(s, "%skey_prefix = %s\n", conf, prefix);
     }
-    struct pools *pools = pools_parse(s, file_set_get(s, "node/pools"));
-
     secrets_add_login(s, team);
-    if (pools && !pool_is_listed(pools, team)) {
+    if (pools && word[len] == '=') {
+        own_prefix_add(s, pools, team, word + len + 1);
+    } else if (pools && !pool_is_listed(pools, team)) {
         pool_add(s, pools, pool, team, TEAM_RESERVE);
     }
     pools_free(pools);
     secrets_derive_keys(s, file_set_text(s, "gateway-%s/tenant.keys", team), team);
-    file_set_create(s, file_set_text(s, "gateway-%s/magpied-gateway.conf", team), conf);
+    file_set_create(s, gateway_conf_name(s, team), conf);
+}
+
+/* Returns the users of a further pool of a listed team: "default" too, if it shares the first. */
+static const char *
+users_within(struct file_set *s, const struct pools *pools, const char *team)
+{
+    const struct pool *own = pools_find(pools, slice_of(team, strlen(team)));
+
+    return users_of(s, team, pool_has_user(pools, (unsigned)(own - pools->pool), TEAMS_DEFAULT));
 }
 
 /* True if a pool has exactly this prefix, and its name starts with stem. */
@@ -136,7 +258,7 @@ teams_add_prefix(struct file_set *s, const char *word, enum teams_use use)
             name = file_set_text(s, "%s%u", stem, number);
         }
         pool_add(s, pools, file_set_text(s, "%s prefix=%s level=%s", name, prefix, uses[use].level),
-                 team, uses[use].reserve);
+                 users_within(s, pools, team), uses[use].reserve);
         is_new = true;
     }
     pools_free(pools);
@@ -147,17 +269,9 @@ teams_add_prefix(struct file_set *s, const char *word, enum teams_use use)
 static void
 pool_send(struct file_set *s, const struct pool *pool, const char *what)
 {
-    const char *text = file_set_create(s, "node/pools", ""), *at = text;
-
-    if (s->error || pool->names_regions) {
-        return;
+    if (!pool->names_regions) {
+        pool_insert(s, pool, pool->name, file_set_text(s, " regions=%s", what));
     }
-    for (unsigned line = 1; line < pool->line; line++) {
-        at = strchr(at, '\n') + 1;
-    }
-    at = strstr(at, pool->name) + strlen(pool->name);
-    text = file_set_text(s, "%.*s regions=%s%s", (int)(at - text), text, what, at);
-    file_set_put(s, "node/pools", text, FILE_SET_PRIVATE);
 }
 
 void
