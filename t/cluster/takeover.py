@@ -173,9 +173,13 @@ def recent_keys_come_first(gateway, _):
                             for key, age in ages.items()) + b"END\r\n"
         return b"MN\r\n" if line == b"mn\r\n" else b"STAT time 100000\r\nEND\r\n"
 
-    status, counts, said = takeover(gateway, Fake(answer), "--move", "true")
+    status, counts, said = takeover(gateway, Fake(answer), "--move", "true", "--used-within", "24h")
     tap.is_((status, counts.get("unused")), (DONE, 1), "one key is older than a day", said)
     tap.is_(asked, sorted(ages, key=ages.get)[:-1], "the others are read by their last use")
+    tap.ok("warning: --used-within" in said, "it warns of that time", said)
+    gateway.ctl("flush")
+    status, counts, said = takeover(gateway, Fake(answer), "--move", "true")
+    tap.is_((status, counts.get("copied")), (DONE, len(ages)), "by default, all are copied", said)
 
 
 def other_copies_warn(gateway, old):

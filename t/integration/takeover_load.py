@@ -168,8 +168,7 @@ def is_cut_off(conn):
     return False
 
 
-def example_runs_as_printed(net):
-    example, = (text for text in pages.blocks("doc/migrating.md", "console") if "--move" in text)
+def local_clients_move(net):
     with Cluster(1, hosts=["10.77.0.100"]) as c, \
             c.gateway("-l", "0.0.0.0", "-p", 11311) as gateway, \
             Server("-l", "0.0.0.0", "-p", 11211, program=MEMCACHED) as old:
@@ -186,7 +185,8 @@ def example_runs_as_printed(net):
         try:
             with old.conn() as idle:
                 os.seteuid(0)
-                pages.check(os.path.dirname(RULES), example)
+                result = takeover(gateway, old, "--move", "nft -f " + RULES)
+                tap.is_((result[0], result[1].get("copied")), (DONE, 1000), "it ends well", result)
                 tap.ok(is_cut_off(idle), "an idle local client is cut off")
             os.seteuid(OTHER_USER)
             with old.conn() as moved:
@@ -216,7 +216,10 @@ def idle_connection_is_closed_or_fails_the_run(net):
                        "without the right to close it, the run fails", weak)
                 gateway.ctl("flush")
                 result = takeover(gateway, old, "--move", "true")
-                tap.is_((result[0], result[2]), (DONE, ""), "with that right, it ends well")
+                tap.ok(result[0] == SPLIT and "none has reached" in result[2],
+                       "with that right, it misses the client at the gateway", result)
+                result = takeover(gateway, old, "--resume", "--move", "true")
+                tap.is_((result[0], result[2]), (DONE, ""), "the operator knows that it is idle")
                 tap.ok(wait_until(lambda: client.poll() is not None), "the client is disconnected")
             finally:
                 client.kill()
@@ -227,7 +230,7 @@ def main():
     if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "nft", MEMCACHED))):
         tap.skip_all("it needs root, iproute2, nft and memcached")
     with contextlib.closing(Network(3)) as net:
-        for test in (example_runs_as_printed, idle_connection_is_closed_or_fails_the_run,
+        for test in (local_clients_move, idle_connection_is_closed_or_fails_the_run,
                      there_and_back_and_there):
             if tap.is_wanted(test):
                 tap.guarded(test, net)

@@ -17,6 +17,7 @@ import resp  # noqa: E402
 import tap  # noqa: E402
 import tenant_gateways  # noqa: E402
 from cluster import CTL, Cluster, option  # noqa: E402
+from fake_servers import Fake  # noqa: E402
 from machines import Load, Machines, read, records, run, store, write  # noqa: E402
 from server import Server  # noqa: E402
 from takeovers import DONE, FAILED, SPLIT, begun, sends, takeover, words  # noqa: E402
@@ -213,6 +214,28 @@ def move_to_a_shared_gateway_must_be_quick():
                     tap.is_(result[0], status, "a write after %s s" % pause, result)
 
 
+def busy_clients_must_reach_the_gateway():
+    """The old server counts a get at each look, until the command of --move has run."""
+    with Cluster(1, tombstone_life="1h") as c, c.gateway() as gateway:
+        c.rest()
+        moved, gets = os.path.join(gateway.dir, "moved"), [0]
+
+        def answer(line):
+            if line == b"stats\r\n":
+                gets[0] += not os.path.exists(moved)
+                return b"STAT cmd_get %d\r\nEND\r\n" % gets[0]
+            return {b"mg": b"EN\r\n", b"mn": b"MN\r\n"}.get(line[:2], b"END\r\n")
+
+        old = Fake(answer)
+        status, _, said = takeover(gateway, old, "--move", "touch " + moved)
+        tap.ok(status == SPLIT and "none has reached" in said and "to undo the move" in said,
+               "the clients have vanished", said)
+        os.remove(moved)
+        move = "touch %s; %s" % (moved, sends(gateway, b"get key\r\n"))
+        result = takeover(gateway, old, "--resume", "--move", move)
+        tap.is_(result[0], DONE, "a mended move ends well", result)
+
+
 def clock_of_one_node_is_ahead():
     for ahead in range(3):
         with Machines(3, clocks={ahead: 3}) as c, Server(program=MEMCACHED) as old:
@@ -246,5 +269,6 @@ run([deletes_outlast_their_tombstones, notes_outlast_a_crash, lost_notes_refuse_
      missed_removals_of_redis_refuse_copies,
      lost_node_fails_the_run, deleted_copies_have_not_failed,
      small_cluster_fails_the_run, flush_during_the_copy, move_to_a_shared_gateway_must_be_quick,
-     clock_of_one_node_is_ahead, tenant_takes_over_beside_others],
+     busy_clients_must_reach_the_gateway, clock_of_one_node_is_ahead,
+     tenant_takes_over_beside_others],
     sys.argv[1:])

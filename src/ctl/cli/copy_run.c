@@ -50,12 +50,12 @@ value_pass(void *arg, struct slice part, struct err_detail *d)
 }
 
 static err_t
-item_copy(struct copy_run *w, const struct keylist_key *key, struct err_detail *d)
+item_copy(struct copy_run *w, unsigned index, struct err_detail *d)
 {
     struct copy_progress *t = &w->read.tally;
     enum copy_source_answer answer;
     struct copy_item item;
-    err_t e = copy_source_answer(&w->source, key, &answer, &item, d);
+    err_t e = copy_source_answer(&w->source, &w->source.keys[index], &answer, &item, d);
 
     if (e) {
         return e;
@@ -66,6 +66,8 @@ item_copy(struct copy_run *w, const struct keylist_key *key, struct err_detail *
     t->failed += answer == COPY_SOURCE_ERROR;
     t->gone += answer != COPY_SOURCE_ERROR && !wanted;
     t->bytes += wanted ? item.size : 0;
+    t->present += wanted && w->is_withheld[index];
+    wanted = wanted && !w->is_withheld[index];
     t->copied += wanted && w->dry;
     if (answer == COPY_SOURCE_MISS || answer == COPY_SOURCE_ERROR || w->dry) {
         return ERR_OK;
@@ -143,7 +145,7 @@ batches_copy(struct copy_run *w, struct err_detail *d)
             return err_set(d, ERR_DENIED, "%s", w->target.check.complaint.text);
         }
         for (unsigned i = 0; !e && i < w->read.count; i++) {
-            e = item_copy(w, &w->source.keys[i], d);
+            e = item_copy(w, i, d);
         }
         e = e ? e : copy_target_end_batch(&w->target, d);
         w->sent = e ? w->sent : w->read;

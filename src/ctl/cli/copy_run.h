@@ -30,6 +30,7 @@ typedef err_t copy_run_step(struct copy_run *w, struct err_detail *d);
 /* Zero it and call copy_run_open(). */
 struct copy_run {
     copy_run_step *guard; /* may be NULL; runs before each batch, and may use the target's link */
+    bool is_withheld[COPY_SOURCE_BATCH]; /* set by the guard; such a key counts as present */
     struct text_client from;
     struct copy_source source;
     struct copy_target target;

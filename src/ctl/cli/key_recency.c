@@ -37,7 +37,7 @@ key_recency_list(struct keylist *k, struct text_client *l, struct key_recency *r
     struct keylist_key key;
     bool some = true;
 
-    assert(age_class(r->age_max) < CLASSES);
+    assert(age_class(UINT32_MAX) < CLASSES);
     k->is_dated = true;
     r->unused = 0;
     err_t e = keylist_ask(k, l, d);
@@ -45,11 +45,11 @@ key_recency_list(struct keylist *k, struct text_client *l, struct key_recency *r
     while (!e && !(e = keylist_receive(k, l, &key, &some, d)) && some) {
         uint64_t age = r->now > k->last_use ? r->now - k->last_use : 0;
 
-        if (age > r->age_max) {
+        if (r->age_max != 0 && age > r->age_max) {
             r->unused++;
             continue;
         }
-        struct keylist *class = &classes[age_class(age)];
+        struct keylist *class = &classes[age_class(age < UINT32_MAX ? age : UINT32_MAX)];
 
         e = class->file ? ERR_OK : keylist_open(class, SLICE(""), NULL, d);
         e = e ? e : keylist_add(class, &key, d);

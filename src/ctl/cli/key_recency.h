@@ -1,8 +1,9 @@
 /*
  * key_recency.h - lists a server's keys by their last use, the most recent first.
  *
- * Keys may come in any order if their ages differ by less than a quarter. They wait in one
- * temporary file for each class of ages, so memory use is constant.
+ * memcached's "la" is only a hint: it does not renew that at each read, and renews it when it moves
+ * an item. Keys may come in any order if their ages differ by less than a quarter.
+ * They wait in one temporary file for each class of ages, so memory use is constant.
  * Tested in t/cluster/takeover.py.
  */
 #pragma once
@@ -10,7 +11,7 @@
 
 struct key_recency {
     uint64_t now;     /* Unix time on the server */
-    uint64_t age_max; /* seconds; below 2^32 */
+    uint64_t age_max; /* seconds; below 2^32; 0: no limit */
     uint64_t unused;  /* the result: keys that are older, and are left out */
 };
 

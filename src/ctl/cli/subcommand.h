@@ -46,6 +46,7 @@ enum subcommand_option {
     SUBCOMMAND_REPEATED = 1 << 25, /* the options of init that can be repeated */
     SUBCOMMAND_RENEW = 1 << 26,
     SUBCOMMAND_START = 1 << 27,
+    SUBCOMMAND_CHECK = 1 << 28,
     SUBCOMMAND_MOVE = 1 << 29, /* --move and --used-within */
     SUBCOMMAND_RESUME = 1 << 30,
     /* Allowed with every subcommand. */
@@ -58,6 +59,7 @@ enum subcommand_option {
     SUBCOMMAND_TLS = 1 << 22,
     SUBCOMMAND_INSECURE = 1 << 23,
 };
+#define SUBCOMMAND_NO_COPY (1u << 31) /* beyond the range of an enum */
 #define SUBCOMMAND_ANYWHERE                                                                        \
     (SUBCOMMAND_JSON | SUBCOMMAND_SERVER | SUBCOMMAND_TIMEOUT | SUBCOMMAND_HELP |                  \
      SUBCOMMAND_VERSION | SUBCOMMAND_WAY | SUBCOMMAND_TLS | SUBCOMMAND_INSECURE)

@@ -11,14 +11,16 @@
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/commands/commands.h"
-#include "ctl/commands/takeover_check.h"
+#include "ctl/commands/takeover_arrival.h"
 #include "ctl/commands/takeover_clients.h"
+#include "ctl/commands/takeover_duplicates.h"
 #include "ctl/commands/takeover_move.h"
+#include "ctl/commands/takeover_plan.h"
+#include "ctl/commands/takeover_rights.h"
 #include "settings/settings.h"
 
 #include <inttypes.h>
 
-#define USED_WITHIN   "24h"
 #define CLOCK_POLL    (NSEC_PER_SEC / 10)
 #define CLOCK_POLLS   300
 #define QUIET_MIN     (NSEC_PER_SEC / 2) /* without a command, before the copy begins */
@@ -35,12 +37,13 @@ struct takeover {
     struct copy_run run; /* first: its steps get the takeover from it */
     struct subcommand_call *call;
     struct takeover_mark mark;
-    struct takeover_nodes nodes;
+    struct takeover_plan plan;
     struct key_recency recency;
     struct old_server old;
+    uint64_t duplicates;    /* keys that another old server had too */
     bool has_moved;         /* this run has run the command */
     uint64_t writes_before; /* ... when the old server had so many */
-    bool is_split;          /* clients use both caches, or may */
+    bool is_split;          /* clients use both caches, or may; or they use neither */
 };
 
 /* Uses a connection of its own, because replies are due on that of the copy. */
@@ -106,13 +109,13 @@ duration_check(const struct takeover *t, struct err_detail *d)
     uint64_t need =
         seconds_used(t) + 1 + t->old.items / ITEMS_PER_SEC + (rate ? 2 * t->old.bytes / rate : 0);
 
-    return need <= t->nodes.tombstone_life
+    return need <= t->plan.nodes.tombstone_life
                ? ERR_OK
                : err_set(
                      d, ERR_DENIED,
                      "the takeover may need %" PRIu64 " s, but deletes are remembered for %" PRIu64
                      " s; an operator runs: magpiectl config set --all tombstone_life=%" PRIu64 "h",
-                     need, t->nodes.tombstone_life, need / 1800 + 1);
+                     need, t->plan.nodes.tombstone_life, need / 1800 + 1);
 }
 
 /* A node with a late clock would give a client's write a lower version than the copies have. */
@@ -121,12 +124,12 @@ clocks_await(struct takeover *t, struct err_detail *d)
 {
     err_t e = ERR_OK;
 
-    for (unsigned polls = 0; !e && t->nodes.clock <= t->mark.version; polls++) {
+    for (unsigned polls = 0; !e && t->plan.nodes.clock <= t->mark.version; polls++) {
         if (polls == CLOCK_POLLS) {
             return err_set(d, ERR_TIMEOUT, "a node's clock is far behind; set it, and try again");
         }
         copy_pace_sleep(CLOCK_POLL);
-        e = takeover_check_nodes(t->call, &t->nodes, d);
+        e = takeover_check_nodes(t->call, &t->plan.nodes, d);
     }
     return e;
 }
@@ -163,8 +166,9 @@ move_resume(struct takeover *t, bool *ret_is_cluster_used, struct err_detail *d)
     uint64_t gateway = 0;
     err_t e = takeover_move_writes(&t->call->link, &gateway, d);
 
-    *ret_is_cluster_used = gateway != t->mark.gateway || !takeover_check_is_local(&t->call->link) ||
-                           !takeover_check_is_local(&t->run.from);
+    *ret_is_cluster_used = gateway != t->mark.gateway ||
+                           !takeover_sockets_is_local(&t->call->link) ||
+                           !takeover_sockets_is_local(&t->run.from);
     if (e || t->old.writes == t->mark.writes) {
         return e;
     }
@@ -186,23 +190,51 @@ move_undo(struct takeover *t, struct err_detail *d)
                        t->run.from.address);
 }
 
+/* Records the old server's writes if the clients are missing, so that --resume can tell whether
+ * they have come late, or have gone back. */
+static err_t
+clients_await(struct takeover *t, struct takeover_arrival *arrival, struct err_detail *d)
+{
+    err_t e = takeover_arrival_await(arrival, d);
+
+    if (e != ERR_DENIED) {
+        return e;
+    }
+    fprintf(stderr, "magpiectl: %s\n", d->text);
+    t->is_split = true;
+    if (takeover_mark_enter(&t->mark, &t->call->link, TAKEOVER_BEGUN, d)) {
+        fprintf(stderr, "magpiectl: %s\n", d->text);
+    }
+    return err_set(d, ERR_DENIED,
+                   "nothing was copied; to undo the move, %sreverse the command of --move, as with "
+                   "\"nft delete table inet takeover\"; if the clients are only idle, or the move "
+                   "is mended, add --resume",
+                   arrival->has_arrived ? "restart memcached empty, and " : "");
+}
+
 static err_t
 clients_move(struct takeover *t, struct err_detail *d)
 {
+    struct takeover_arrival arrival = { .call = t->call,
+                                        .old = &t->run.from,
+                                        .sockets = &t->plan.old.sockets };
     bool is_cluster_used = false, is_split = false;
-    err_t e = duration_check(t, d);
+    err_t e = takeover_arrival_begin(&arrival, d);
 
+    e = e ? e : old_ask(t, d);
     if (!e) {
         e = t->mark.stage == TAKEOVER_BEGUN ? move_resume(t, &is_cluster_used, d)
                                             : move_begin(t, d);
     }
     t->writes_before = t->mark.writes;
+    e = e ? e : takeover_arrival_mark(&arrival, d);
     e = e ? e : takeover_move_run(t->call, &t->run.from, &is_split, &t->mark.writes, d);
     e = e ? e : old_ask(t, d);
     t->has_moved = !e;
-    return !e && (is_split || (is_cluster_used && t->mark.writes != t->writes_before))
-               ? split_report(t, "while the move was under way", d)
-               : e;
+    if (!e && (is_split || (is_cluster_used && t->mark.writes != t->writes_before))) {
+        return split_report(t, "while the move was under way", d);
+    }
+    return e ? e : clients_await(t, &arrival, d);
 }
 
 /* -- the copy ---------------------------------------------------------------------------------- */
@@ -215,6 +247,9 @@ keys_list(struct copy_run *w, struct err_detail *d)
 
     if (!e && t->mark.stage != TAKEOVER_MOVED) {
         e = takeover_mark_enter(&t->mark, w->target.link, TAKEOVER_MOVED, d);
+    }
+    if (t->mark.skips_copy) {
+        return e;
     }
     e = e ? e : copy_target_greet(&w->from, d);
     t->recency.now = t->old.time;
@@ -235,6 +270,7 @@ batch_guard(struct copy_run *w, struct err_detail *d)
                        "keys that are left only miss",
                        mark.key);
     }
+    e = e ? e : takeover_duplicates_drop(w, &mark, &t->duplicates, d);
     return e || clock_nsec() - t->old.asked_at < WATCH_EVERY ? e : old_watch(t, UINT64_MAX, d);
 }
 
@@ -242,21 +278,25 @@ static err_t
 summary_print(const struct takeover *t, struct err_detail *d)
 {
     const struct copy_progress *n = &t->run.tally;
-    const char *within = t->call->used_within ? t->call->used_within : USED_WITHIN;
+    const char *within = t->call->used_within;
+    /* The copy counts a dropped key as present, unless the old server has lost it meanwhile. */
+    uint64_t changed = n->present > t->duplicates ? n->present - t->duplicates : 0;
     struct output s;
 
     if ((t->call->given & SUBCOMMAND_JSON) == 0) {
         printf("copied       %" PRIu64 "\nchanged      %" PRIu64 ", %sleft as they are\n"
-               "unused       %" PRIu64 ", not read or written for %s\n"
+               "duplicates   %" PRIu64 ", dropped because another server had them too\n"
+               "unused       %" PRIu64 "%s%s\n"
                "gone         %" PRIu64 ", expired or evicted\nfailed       %" PRIu64 "\n",
-               n->copied, n->present,
-               t->call->given & SUBCOMMAND_RESUME ? "or copied before; " : "", t->recency.unused,
-               within, n->gone, n->failed);
+               n->copied, changed, t->call->given & SUBCOMMAND_RESUME ? "or copied before; " : "",
+               t->duplicates, t->recency.unused, within ? ", not read or written for " : "",
+               within ? within : "", n->gone, n->failed);
         return ERR_OK;
     }
     output_begin(&s);
     json_put_int(&s.json, "copied", (int64_t)n->copied);
-    json_put_int(&s.json, "changed", (int64_t)n->present);
+    json_put_int(&s.json, "changed", (int64_t)changed);
+    json_put_int(&s.json, "duplicates", (int64_t)t->duplicates);
     json_put_int(&s.json, "unused", (int64_t)t->recency.unused);
     json_put_int(&s.json, "gone", (int64_t)n->gone);
     json_put_int(&s.json, "failed", (int64_t)n->failed);
@@ -301,21 +341,85 @@ items_copy(struct takeover *t, struct err_detail *d)
         puts("moved        the old server gets no more commands");
         fflush(stdout);
     }
+    if (t->mark.skips_copy) {
+        return old_leave(t, d);
+    }
     t->run.target.check.version = t->mark.version;
     e = copy_run_copy(&t->run, d);
     e = e ? e : batch_guard(&t->run, d); /* flushed copies have passed for changed ones */
     return e ? e : old_leave(t, d);
 }
 
+/* -- the checks -------------------------------------------------------------------------------- */
+
+static void
+options_warn(struct takeover *t)
+{
+    if (t->call->used_within) {
+        takeover_plan_warn(&t->plan, "--used-within relies on memcached's time of the last use, "
+                                     "which is too old for some of the most used keys, and too "
+                                     "recent for moved items");
+    }
+    if (t->mark.skips_copy && t->mark.has_other_copies) {
+        takeover_plan_warn(&t->plan, "other servers were taken over with a copy; if one of them "
+                                     "had an outdated key of this server, flush after the move");
+    }
+}
+
+/* Runs the checks that only matter before the move. */
+static err_t
+move_check(struct takeover *t, struct err_detail *d)
+{
+    struct takeover_plan *p = &t->plan;
+    err_t e = takeover_plan_compare(p, t->call, &t->run.from, d);
+    struct slice gateway = stat_query_of(&p->gateway.rows);
+    bool may_lack_rights =
+        stat_rows_find(gateway, "tenant").len > 0 && stat_rows_find(gateway, "key_prefix").len == 0;
+
+    if (!e && may_lack_rights && p->refusals.len == 0) {
+        e = takeover_plan_note(p, copy_run_retry(&t->run, takeover_rights_check, d), d);
+    }
+    return e || t->mark.skips_copy ? e : takeover_plan_note(p, duration_check(t, d), d);
+}
+
+/* Changes nothing. Goes on after a refusal where it can, so that one run names all of them. */
+static err_t
+checks_run(struct takeover *t, struct err_detail *d)
+{
+    struct subcommand_call *c = t->call;
+    struct takeover_plan *p = &t->plan;
+    bool only_checks = (c->given & SUBCOMMAND_CHECK) != 0;
+    err_t e = takeover_check_nodes(c, &p->nodes, d);
+
+    e = e ? e : takeover_check_source(&t->run.from, &t->mark, d);
+    e = e ? e : takeover_plan_note(p, takeover_check_gateway(c, &t->run.from, d), d);
+    e = e ? e : takeover_plan_note(p, takeover_check_target(c, &t->mark, d), d);
+    t->mark.skips_copy |= (c->given & SUBCOMMAND_NO_COPY) != 0;
+    if (!e && !t->mark.skips_copy) {
+        e = takeover_plan_note(p, takeover_check_items(&t->run.from, &t->mark, d), d);
+    }
+    if (!e && !t->mark.skips_copy && (c->given & SUBCOMMAND_RESUME) == 0) {
+        e = takeover_plan_note(p, cmd_regions_check_takeover(c, d), d);
+    }
+    e = e ? e : old_ask(t, d);
+    e = e || (t->mark.stage == TAKEOVER_MOVED && !only_checks) ? e : move_check(t, d);
+    options_warn(t);
+    e = e || !only_checks ? e : takeover_plan_print(p, c, d);
+    return e ? e : takeover_plan_judge(p, d);
+}
+
 static err_t
 options_read(struct takeover *t, const struct subcommand_call *c, struct err_detail *d)
 {
-    const char *within = c->used_within ? c->used_within : USED_WITHIN;
-    int64_t usec;
+    const char *within = c->used_within;
+    int64_t usec = 0;
 
-    if (!settings_parse_amount(SETTING_TYPE_USEC, within, &usec) || usec < USEC_PER_SEC ||
-        usec / USEC_PER_SEC > UINT32_MAX) {
+    if (within && (!settings_parse_amount(SETTING_TYPE_USEC, within, &usec) ||
+                   usec < USEC_PER_SEC || usec / USEC_PER_SEC > UINT32_MAX)) {
         return err_set(d, ERR_INVALID, "--used-within %.40s: expected a time such as 2h", within);
+    }
+    if (within && (c->given & SUBCOMMAND_NO_COPY) != 0) {
+        return err_set(d, ERR_INVALID, "--used-within has no effect with --no-copy");
     }
     t->recency.age_max = (uint64_t)(usec / USEC_PER_SEC);
     if (snprintf(t->mark.key, sizeof t->mark.key, "%s" TAKEOVER_MARK_KEY,
@@ -342,6 +446,17 @@ login_choose(struct subcommand_call *c)
     text_client_close(&link);
 }
 
+static err_t
+server_take_over(struct takeover *t, struct err_detail *d)
+{
+    if (t->mark.stage == TAKEOVER_MOVED && t->call->move) {
+        fputs("magpiectl: the command of --move has run before, and does not run again\n", stderr);
+    }
+    err_t e = t->mark.stage == TAKEOVER_MOVED ? ERR_OK : clients_move(t, d);
+
+    return e ? e : items_copy(t, d);
+}
+
 err_t
 cmd_takeover_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
@@ -352,17 +467,9 @@ cmd_takeover_run(struct subcommand_call *c, enum subcommand_exit *ret, struct er
         login_choose(c);
     }
     e = e ? e : copy_run_open(&t.run, c, d);
-    e = e ? e : takeover_check_nodes(c, &t.nodes, d);
-    e = e ? e : takeover_check_source(&t.run.from, &t.mark, d);
-    e = e ? e : takeover_check_gateway(c, &t.run.from, d);
-    e = e || (c->given & SUBCOMMAND_RESUME) != 0 ? e : cmd_regions_check_takeover(c, d);
-    e = e ? e : takeover_check_target(c, &t.mark, d);
-    e = e ? e : old_ask(&t, d);
-    if (!e && t.mark.stage == TAKEOVER_MOVED && c->move) {
-        fputs("magpiectl: the command of --move has run before, and does not run again\n", stderr);
-    }
-    e = e || t.mark.stage == TAKEOVER_MOVED ? e : clients_move(&t, d);
-    e = e ? e : items_copy(&t, d);
+    e = e ? e : checks_run(&t, d);
+    e = e || (c->given & SUBCOMMAND_CHECK) != 0 ? e : server_take_over(&t, d);
+    takeover_plan_fini(&t.plan);
     copy_run_close(&t.run);
     if (t.is_split) {
         fprintf(stderr, "magpiectl: %s\n", d->text);

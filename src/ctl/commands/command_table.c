@@ -74,8 +74,9 @@ const struct subcommand command_table_rows[] = {
     { "shadow", "Items", 1, 1, 0, USE_NAMED_NODE, WORDS_FILE, " FILE",
       "replay tcpdump's capture on a trial cluster; \"-\" reads standard input", cmd_shadow_run },
     { "takeover", "Items", 1, 1,
-      SUBCOMMAND_MOVE | SUBCOMMAND_RESUME | SUBCOMMAND_RATE | SUBCOMMAND_PREFIX, USE_NAMED_NODE,
-      WORDS_ANY, " ADDR --move COMMAND [OPTION]...",
+      SUBCOMMAND_MOVE | SUBCOMMAND_RESUME | SUBCOMMAND_RATE | SUBCOMMAND_PREFIX | SUBCOMMAND_CHECK |
+          SUBCOMMAND_NO_COPY,
+      USE_NAMED_NODE, WORDS_ANY, " ADDR --check|--move COMMAND [OPTION]...",
       "move a memcached's clients to the cluster, and then its items", cmd_takeover_run },
 
     { "status", "Monitor", 0, 0, 0, USE_ANY_NODE, WORDS_ANY, "",

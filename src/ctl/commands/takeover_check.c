@@ -5,7 +5,7 @@
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/commands/commands.h"
-#include "net/sockaddr.h"
+#include "ctl/commands/takeover_sockets.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -15,6 +15,8 @@ node_add(const struct member_reply *r, struct takeover_nodes *sum, struct err_de
 {
     uint64_t clock = stat_query_number(stat_query_of(&r->first), "version_clock");
     uint64_t life = stat_query_number(stat_query_of(&r->first), "tombstone_seconds");
+    uint64_t limit = stat_query_number(stat_query_of(&r->first), "limit_maxbytes");
+    uint64_t bytes = stat_query_number(stat_query_of(&r->first), "bytes");
 
     if (r->error) {
         return err_set(d, ERR_IO, "cannot ask the node %.60s: %.170s", r->name, r->why.text);
@@ -24,6 +26,7 @@ node_add(const struct member_reply *r, struct takeover_nodes *sum, struct err_de
     }
     sum->clock = clock < sum->clock ? clock : sum->clock;
     sum->tombstone_life = life < sum->tombstone_life ? life : sum->tombstone_life;
+    sum->free_bytes += limit > bytes ? limit - bytes : 0;
     return ERR_OK;
 }
 
@@ -31,7 +34,7 @@ err_t
 takeover_check_nodes(struct subcommand_call *c, struct takeover_nodes *ret, struct err_detail *d)
 {
     struct member_poll poll = { &c->link, &c->members, c->link.timeout,
-                                .skips = member_poll_is_idle, .commands = "stats node" };
+                                .skips = member_poll_is_idle, .commands = "stats node,stats" };
     struct buf cluster = { 0 };
     err_t e = cmd_cluster_rows(&c->link, &cluster, d);
 
@@ -53,27 +56,6 @@ takeover_check_nodes(struct subcommand_call *c, struct takeover_nodes *ret, stru
     return e;
 }
 
-bool
-takeover_check_address(int fd, bool of_peer, struct addr *ret)
-{
-    struct sockaddr_storage room = { 0 };
-    struct sockaddr *sa = (struct sockaddr *)&room;
-    socklen_t len = sizeof room;
-
-    return (of_peer ? getpeername(fd, sa, &len) : getsockname(fd, sa, &len)) == 0 &&
-           sockaddr_to_addr(sa, ret);
-}
-
-bool
-takeover_check_is_local(const struct text_client *l)
-{
-    struct addr own, peer;
-
-    return !takeover_check_address(l->link.fd, true, &peer) ||
-           !takeover_check_address(l->link.fd, false, &own) || addr_is_loopback(&peer) ||
-           addr_has_same_ip(&own, &peer);
-}
-
 /* All old servers may be 127.0.0.1:11211, and each has further addresses. So a server on this
  * machine is named after the machine, and after its own settings. */
 static void
@@ -84,9 +66,9 @@ source_name(const struct text_client *l, struct slice settings, struct takeover_
     struct addr peer;
 
     (void)gethostname(host, sizeof host - 1);
-    if (!takeover_check_address(l->link.fd, true, &peer)) {
+    if (!takeover_sockets_address(l->link.fd, true, &peer)) {
         snprintf(m->server, sizeof m->server, "%s/%.150s", host, l->address);
-    } else if (takeover_check_is_local(l)) {
+    } else if (takeover_sockets_is_local(l)) {
         listen = slice_is(listen, "NULL") ? SLICE("*") : listen;
         snprintf(m->server, sizeof m->server, "%s:%u/%.*s", host, peer.port,
                  (int)(listen.len < 100 ? listen.len : 100), listen.len > 0 ? listen.ptr : "");
@@ -124,27 +106,43 @@ source_mark_refuse(struct text_client *l, const struct takeover_mark *m, struct 
 err_t
 takeover_check_source(struct text_client *l, struct takeover_mark *m, struct err_detail *d)
 {
-    struct buf rows = { 0 }, cluster = { 0 };
-    err_t e = copy_target_greet(l, d);
+    struct buf settings = { 0 }, cluster = { 0 };
+    err_t e = stat_query_ask(l, "stats settings", &settings, d);
 
-    e = e ? e : stat_query_ask(l, "stats settings", &rows, d);
-    e = e ? e : stat_query_ask(l, "stats", &rows, d);
     e = e ? e : cmd_cluster_rows(l, &cluster, d);
-    struct slice all = stat_query_of(&rows);
-
     if (!e && cluster.len > 0) {
         e = err_set(d, ERR_DENIED, "%s is a Magpie node or gateway; name the old server",
                     l->address);
-    } else if (!e && (slice_is(stat_rows_find(all, "dump_enabled"), "no") ||
-                      slice_is(stat_rows_find(all, "lru_crawler"), "no"))) {
-        e = err_set(d, ERR_DENIED, "%s does not list its keys: it has -X or no_lru_crawler",
+    }
+    source_name(l, stat_query_of(&settings), m);
+    buf_free(&settings);
+    buf_free(&cluster);
+    return e;
+}
+
+err_t
+takeover_check_items(struct text_client *l, const struct takeover_mark *m, struct err_detail *d)
+{
+    struct buf rows = { 0 };
+    err_t e = copy_target_greet(l, d);
+
+    if (e == ERR_DENIED) {
+        return err_set(d, e, "%s has no meta commands; a memcached before 1.6 needs --no-copy",
+                       l->address);
+    }
+    e = e ? e : stat_query_ask(l, "stats settings", &rows, d);
+    e = e ? e : stat_query_ask(l, "stats", &rows, d);
+    struct slice all = stat_query_of(&rows);
+
+    if (!e &&
+        (stat_rows_says(all, "dump_enabled", "no") || stat_rows_says(all, "lru_crawler", "no"))) {
+        e = err_set(d, ERR_DENIED,
+                    "%s does not list its keys: it has -X or no_lru_crawler, and needs --no-copy",
                     l->address);
     } else if (!e && flush_is_pending(all)) {
         e = err_set(d, ERR_DENIED, "%s has a delayed flush_all; wait until it is due", l->address);
     }
-    source_name(l, all, m);
     buf_free(&rows);
-    buf_free(&cluster);
     return e ? e : source_mark_refuse(l, m, d);
 }
 
@@ -200,7 +198,7 @@ takeover_check_gateway(struct subcommand_call *c, struct text_client *old, struc
                     "change its setting listen",
                     c->link.address);
     } else if (!e && listens_on_loopback(&theirs) && listens_everywhere(&rows) &&
-               takeover_check_is_local(&c->link)) {
+               takeover_sockets_is_local(&c->link)) {
         e = err_set(d, ERR_DENIED,
                     "%s listens on all addresses, so other machines could read what the old server "
                     "keeps to this one; give it \"listen = 127.0.0.1\"",
@@ -230,7 +228,7 @@ takeover_check_target(struct subcommand_call *c, struct takeover_mark *m, struct
                        "back, first run: magpiectl -s %.60s flush",
                        m->server, c->link.address);
     }
-    if (!e && !c->move && m->stage != TAKEOVER_MOVED) {
+    if (!e && !c->move && m->stage != TAKEOVER_MOVED && (c->given & SUBCOMMAND_CHECK) == 0) {
         return err_set(d, ERR_INVALID, "takeover needs --move COMMAND, which moves the clients");
     }
     if (!e && m->stage == TAKEOVER_NO_KEY) {

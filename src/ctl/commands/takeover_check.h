@@ -4,7 +4,6 @@
  * Tested in t/cluster/takeover.py.
  */
 #pragma once
-#include "base/addr.h"
 #include "ctl/cli/subcommand.h"
 #include "ctl/commands/takeover_mark.h"
 
@@ -12,18 +11,18 @@
 struct takeover_nodes {
     uint64_t clock;          /* the lowest version; all later writes have a higher one */
     uint64_t tombstone_life; /* the shortest, in seconds */
+    uint64_t free_bytes;     /* of all memory limits */
 };
 
 /* Fails unless the call's server is in a cluster, and all nodes answer and can judge a copy. */
 MUST_CHECK err_t takeover_check_nodes(struct subcommand_call *c, struct takeover_nodes *ret,
                                       struct err_detail *d);
-/* Gets the address of either end of a socket. Returns false for a Unix socket. */
-bool takeover_check_address(int fd, bool of_peer, struct addr *ret);
-/* True if the open link's server runs on this machine. */
-bool takeover_check_is_local(const struct text_client *l);
-/* Fails unless the old server's keys can be copied safely. Sets m->server to its name. */
+/* Fails unless the server is one to take over. Sets m->server to its name. */
 MUST_CHECK err_t takeover_check_source(struct text_client *l, struct takeover_mark *m,
                                        struct err_detail *d);
+/* Fails unless the old server's keys can be copied safely. Reconnects. */
+MUST_CHECK err_t takeover_check_items(struct text_client *l, const struct takeover_mark *m,
+                                      struct err_detail *d);
 /* Fails if the old server's clients could not find their keys at the call's server, or if more
  * machines could. */
 MUST_CHECK err_t takeover_check_gateway(struct subcommand_call *c, struct text_client *old,

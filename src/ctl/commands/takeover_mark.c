@@ -16,13 +16,40 @@ reply_refuse(const struct takeover_mark *m, struct text_client *l, struct slice 
                    (int)(line.len < 100 ? line.len : 100), line.ptr);
 }
 
+/* If the list is full, the version replaces the lowest one. */
+static void
+other_add(struct takeover_mark *m, uint64_t version)
+{
+    uint64_t *lowest = m->other_versions;
+
+    m->first_version = num_min_u64(m->first_version, version);
+    for (uint64_t *one = lowest; one < m->other_versions + m->other_count; one++) {
+        if (*one == version) {
+            return;
+        }
+        lowest = *one < *lowest ? one : lowest;
+    }
+    if (m->other_count < TAKEOVER_MARK_OTHERS_MAX) {
+        lowest = &m->other_versions[m->other_count++];
+    }
+    *lowest = version;
+}
+
 /* Any client may have written the line. */
 static void
 line_take(struct takeover_mark *m, struct slice line)
 {
+    bool skips_copy = slice_is(server_request_word(line, 6), "no-copy");
+    uint64_t version;
+
     if (!slice_is(server_request_word(line, 0), m->server)) {
+        if (num_parse_u64(server_request_word(line, 1), &version) && version != 0) {
+            other_add(m, version);
+            m->has_other_copies |= !skips_copy;
+        }
         return;
     }
+    m->skips_copy = skips_copy;
     bool is_whole = num_parse_u64(server_request_word(line, 1), &m->version) &&
                     num_parse_u64(server_request_word(line, 2), &m->time) &&
                     num_parse_u64(server_request_word(line, 3), &m->writes) &&
@@ -40,6 +67,9 @@ takeover_mark_read(struct takeover_mark *m, struct text_client *l, struct err_de
     err_t e = server_request_line(l, &line, d, "mg %s v", m->key);
 
     m->stage = TAKEOVER_NO_KEY;
+    m->first_version = UINT64_MAX;
+    m->other_count = 0;
+    m->has_other_copies = false;
     if (e || slice_is(line, "EN")) {
         return e;
     }
@@ -89,12 +119,12 @@ err_t
 takeover_mark_enter(struct takeover_mark *m, struct text_client *l, enum takeover_stage stage,
                     struct err_detail *d)
 {
-    char line[sizeof m->server + 100];
+    char line[sizeof m->server + 120];
     uint64_t ignored;
 
-    snprintf(line, sizeof line, "%s %" PRIu64 " %" PRIu64 " %" PRIu64 " %s %" PRIu64 "\n",
+    snprintf(line, sizeof line, "%s %" PRIu64 " %" PRIu64 " %" PRIu64 " %s %" PRIu64 "%s\n",
              m->server, m->version, m->time, m->writes, stage == TAKEOVER_MOVED ? "moved" : "begun",
-             ++m->gateway);
+             ++m->gateway, m->skips_copy ? " no-copy" : "");
     err_t e = text_append(m, l, line, &ignored, d);
 
     m->stage = e ? m->stage : stage;

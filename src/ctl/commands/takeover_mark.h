@@ -1,16 +1,17 @@
 /*
  * takeover_mark.h - keeps the record of takeovers in a key of the target cluster.
  *
- * The value has lines "SERVER VERSION TIME WRITES begun|moved GATEWAY". They are only appended, so
- * takeovers may run side by side, and a server's last line counts. A flush removes the record with
- * the copies.
+ * The value has lines "SERVER VERSION TIME WRITES begun|moved GATEWAY [no-copy]". They are only
+ * appended, so takeovers may run side by side, and a server's last line counts. A flush removes the
+ * record with the copies.
  * Tested in t/cluster/takeover.py.
  */
 #pragma once
 #include "ctl/cli/subcommand.h"
 #include "types/limits.h"
 
-#define TAKEOVER_MARK_KEY "magpie:takeover"
+#define TAKEOVER_MARK_KEY        "magpie:takeover"
+#define TAKEOVER_MARK_OTHERS_MAX 64u
 
 enum takeover_stage {
     TAKEOVER_NO_KEY,
@@ -29,6 +30,12 @@ struct takeover_mark {
     /* Identifies the gateway's process, plus its writes before the move and those to this record.
      * So it stays true until a client writes through that gateway. */
     uint64_t gateway;
+    bool skips_copy; /* the takeover has begun with --no-copy */
+    /* Of the other servers. */
+    uint64_t first_version;                            /* the lowest */
+    uint64_t other_versions[TAKEOVER_MARK_OTHERS_MAX]; /* the latest ones, in any order */
+    unsigned other_count;
+    bool has_other_copies; /* one of those takeovers has a copy */
 };
 
 /* All return ERR_IO if the cluster cannot serve the key now. */

@@ -1,8 +1,8 @@
 #include "ctl/commands/takeover_move.h"
 #include "ctl/cli/copy_run.h"
 #include "ctl/cli/stat_query.h"
-#include "ctl/commands/takeover_check.h"
 #include "ctl/commands/takeover_clients.h"
+#include "ctl/commands/takeover_sockets.h"
 
 #include <signal.h>
 #include <sys/wait.h>
@@ -98,7 +98,7 @@ takeover_move_run(struct subcommand_call *c, struct text_client *old, bool *ret_
                   uint64_t *ret_writes, struct err_detail *d)
 {
     struct watch w = { .gateway.link = &c->link, .old.link = old };
-    bool is_local = takeover_check_is_local(&c->link) && takeover_check_is_local(old);
+    bool is_local = takeover_sockets_is_local(&c->link) && takeover_sockets_is_local(old);
 
     watch_for(&w, IN_FLIGHT);
     bool is_shared = w.gateway.before != 0;

@@ -1,0 +1,36 @@
+/*
+ * takeover_arrival.h - checks after the move that the gateway gets the old server's clients.
+ *
+ * Busy clients must send commands to the gateway. Idle clients may not reconnect for hours, so a
+ * probe connects in their place, to each address that they use. Tested in
+ * t/scenarios/takeover_faults.py and t/integration/takeover_machines.py.
+ */
+#pragma once
+#include "ctl/cli/subcommand.h"
+#include "ctl/commands/takeover_sockets.h"
+
+/* A server's statistics. */
+struct takeover_traffic {
+    uint64_t pid, commands, connections;
+};
+
+struct takeover_arrival {
+    struct subcommand_call *call;
+    struct text_client *old;
+    const struct takeover_sockets *sockets; /* of the old server, before the move */
+    struct takeover_addresses probed;       /* the old server has answered a probe there */
+    struct takeover_traffic gateway;        /* before the move */
+    bool was_busy;                          /* the old server got commands */
+    bool is_shared;                         /* so did the gateway */
+    bool has_arrived;                       /* some clients use the gateway since the move */
+};
+
+/* Watches both servers for a moment before the move. The caller has set the first three members,
+ * and zeroed the others. */
+MUST_CHECK err_t takeover_arrival_begin(struct takeover_arrival *a, struct err_detail *d);
+/* Notes the gateway's traffic. Call it after this program's last write before the move. */
+MUST_CHECK err_t takeover_arrival_mark(struct takeover_arrival *a, struct err_detail *d);
+/* Returns ERR_DENIED if the clients do not arrive within ten seconds, or if the move has
+ * left out an address. Returns ERR_OK as soon as the old server gets a command: the caller watches
+ * for that. */
+MUST_CHECK err_t takeover_arrival_await(struct takeover_arrival *a, struct err_detail *d);

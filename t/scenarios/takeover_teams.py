@@ -1,0 +1,89 @@
+#!/usr/bin/python3
+"""Applications that share a memcached are taken over, and become teams: doc/migrating.md."""
+
+import os
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import pages  # noqa: E402
+import tap  # noqa: E402
+from machines import read, records, write  # noqa: E402
+from server import Server, program_exists, wait_until  # noqa: E402
+from setups import NET, Site  # noqa: E402
+from takeovers import DONE, FAILED, takeover  # noqa: E402
+from warming import MEMCACHED  # noqa: E402
+
+SHOP = {**records(b"shop.session:", 100), **records(b"shop.row:", 100), **records(b"cart:", 100)}
+BLOG = records(b"blog.session:", 100)
+
+
+def node_start(site):
+    assert site.install("node", "m", NET + "1")[0] == 0
+    return site.start("m", NET + "1")
+
+
+def may_write(gateway, key):
+    with gateway.conn() as conn:
+        return conn.ask(b"touch %s 0\r\n" % key) in (b"TOUCHED\r\n", b"NOT_FOUND\r\n")
+
+
+def gateway_start(site, team, key):
+    """Waits until the gateway serves that key."""
+    assert site.install("gateway-" + team, team)[0] == 0
+    gateway = site.start(team)
+    assert site.ctl("-s", "127.0.0.1:%d" % gateway.port, "sync-status", "--wait", 60)[0] == DONE
+    assert wait_until(lambda: may_write(gateway, key))
+    return gateway
+
+
+def applications_become_teams_with_their_keys():
+    with Site() as site, Server(program=MEMCACHED) as old:
+        site.init("N1 --sessions shop.session:")
+        node_start(site)
+        shared = gateway_start(site, "default", b"probe")
+        write(old, {**SHOP, **BLOG})
+        result = takeover(shared, old, "--move", "true")
+        tap.is_((result[0], result[2]), (DONE, ""), "the team default takes over")
+        example, = (text for text in pages.blocks("doc/migrating.md", "sh") if "--team" in text)
+        pages.shell(site.top, example)
+        site.install("node", "m", NET + "1")
+        shop, blog = gateway_start(site, "shop", b"cart:x"), gateway_start(site, "blog", b"blog.x")
+        tap.is_((read(shop, SHOP), read(blog, BLOG)), (SHOP, BLOG), "each team has its keys")
+        tap.is_([may_write(blog, b"cart:x"), may_write(shop, b"blog.x"), may_write(shop, b"x")],
+                [False] * 3, "and no others")
+        write(blog, dict.fromkeys(BLOG))
+        tap.is_(read(shared, [*SHOP, *BLOG]), {**SHOP, **dict.fromkeys(BLOG)},
+                "the old address serves the same keys, and sees the deletes")
+
+
+def team_that_would_hide_keys_is_named():
+    with Site() as site, Server(program=MEMCACHED) as old:
+        site.init("N1 --team wiki --team blog=blog.")
+        site.init("--team default")
+        node_start(site)
+        write(old, {**SHOP, **BLOG})
+        status, _, said = takeover(gateway_start(site, "default", b"probe"), old, "--move", "true")
+        tap.ok(status == FAILED and "may not use the old server's key blog." in said,
+               "keys that the team may not use", said)
+        status, plan, said = takeover(gateway_start(site, "wiki", b"probe"), old, "--check")
+        tap.ok((status, plan["team"], plan["key_prefix"]) == (DONE, "wiki", "wiki:") and
+               "those of one team" in said, "keys that would get a prefix", (plan, said))
+
+
+def prefix_of_another_team_is_refused():
+    with Site() as site:
+        site.init("N1 --team shop=shop. --team wiki --team default --sessions shop=shop.s:")
+        pools = (site.cache / "node/pools").read_text()
+        tap.is_(pools.count("users=shop,default"), 2, "default shares both pools of shop", pools)
+        for word in "blog=shop.a", "blog=wiki:a", "wiki=w.", "default=d.", "blog=":
+            tap.is_(site.init("--team " + word)[0], 2, word)
+        tap.is_((site.init("--team shop=shop. --team shop")[0],
+                 (site.cache / "node/pools").read_text()), (0, pools), "a repeat changes nothing")
+
+
+if __name__ == "__main__":
+    program_exists()
+    tap.run([applications_become_teams_with_their_keys, team_that_would_hide_keys_is_named,
+             prefix_of_another_team_is_refused])
