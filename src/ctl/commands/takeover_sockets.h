@@ -30,8 +30,7 @@ struct takeover_sockets {
     bool is_here; /* the server shares this program's network, so its addresses are local ones */
     struct takeover_addresses listening; /* only those with the port of the link */
     struct takeover_addresses used;      /* by clients that a move of that port reaches */
-    unsigned
-        staying; /* clients on another port or a Unix socket, and takeover_sockets_is_spared() */
+    unsigned staying; /* spared clients, and those on another port or a Unix socket */
     char used_by[TAKEOVER_SOCKETS_NAME_MAX], staying_name[TAKEOVER_SOCKETS_NAME_MAX]; /* examples */
 };
 

@@ -103,17 +103,19 @@ machine_mib(const char *root)
     return mib;
 }
 
-const char *
-memory_share_apply(struct file_set *s, const char *conf)
+/* Returns what "auto" gives a node on a machine of this size. */
+static size_t
+auto_mib(uint64_t machine)
 {
-    const char *value = file_set_value(s, conf, "memory_limit", '='), *result = "";
-    uint64_t taken = memcached_mib(s->root), total = machine_mib(s->root);
+    size_t bytes = (size_t)num_min_u64(machine, SIZE_MAX >> MIB_SHIFT) << MIB_SHIFT;
 
-    if (!value || strcmp(value, "auto") != 0 || taken == 0 || total == 0) {
-        return conf;
-    }
-    uint64_t left = num_min_u64(total > taken ? total - taken : 1, SIZE_MAX >> MIB_SHIFT);
-    size_t mib = settings_memory_auto((size_t)left << MIB_SHIFT) >> MIB_SHIFT;
+    return settings_memory_auto(bytes) >> MIB_SHIFT;
+}
+
+static const char *
+limit_replace(struct file_set *s, const char *conf, size_t mib)
+{
+    const char *result = "";
 
     for (struct slice rest = slice_of(conf, strlen(conf)); rest.len > 0;) {
         const char *line = file_set_copy(s, lines_take(&rest));
@@ -123,9 +125,32 @@ memory_share_apply(struct file_set *s, const char *conf)
         }
         result = file_set_text(s, "%s%s\n", result, line);
     }
+    return result;
+}
+
+const char *
+memory_share_apply(struct file_set *s, const char *conf, const char *earlier)
+{
+    const char *value = file_set_value(s, conf, "memory_limit", '=');
+    uint64_t taken = memcached_mib(s->root), total = machine_mib(s->root);
+    const char *room = file_set_text(s, "memory_max = %zum  # room to grow", auto_mib(total));
+
+    if (!value || strcmp(value, "auto") != 0 || total == 0) {
+        return conf;
+    }
+    /* This line stays after memcached has stopped, because its removal would need a restart. */
+    if (!file_set_value(s, conf, "memory_max", '=') &&
+        (taken > 0 || (earlier && file_set_has_line(earlier, room)))) {
+        conf = file_set_text(s, "%s\n%s", room, conf);
+    }
+    if (taken == 0) {
+        return conf;
+    }
+    size_t mib = auto_mib(total > taken ? total - taken : 1);
+
     fprintf(stderr,
             "magpiectl: memcached takes %" PRIu64 " of %" PRIu64 " MiB, so the node gets %zu MiB; "
             "install again once memcached has stopped\n",
             taken, total, mib);
-    return result;
+    return limit_replace(s, conf, mib);
 }

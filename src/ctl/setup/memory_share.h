@@ -8,5 +8,6 @@
 #include "ctl/setup/file_set.h"
 
 /* Returns the configuration, with a number in place of "memory_limit = auto" if a memcached runs.
- * Says so on standard error. Reads /proc and /sys below the root of the set. */
-const char *memory_share_apply(struct file_set *s, const char *conf);
+ * Says so on standard error. Reads /proc and /sys below the root of the set. earlier is the
+ * configuration of the last installation, or NULL. */
+const char *memory_share_apply(struct file_set *s, const char *conf, const char *earlier);
