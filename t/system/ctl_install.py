@@ -81,8 +81,8 @@ def node_leaves_memcached_its_memory():
                 ([("memcached -m 99999", 5)], "2m", "it leaves nothing"),
                 ([("java -m 12000", 8000)], "auto", "memcached has stopped")):
             tap.is_(installed(*processes), want, why)
-            tap.ok("memory_max = 12000m" in (site.top / "m/etc/magpie/magpie.conf").read_text(),
-                   "the node can grow without a restart")
+            tap.is_("memory_max = 16000m" in (site.top / "m/etc/magpie/magpie.conf").read_text(),
+                    want != "auto", "room to grow, but no ceiling for auto")
         conf = site.cache / "node/magpie.conf"
         conf.write_text(conf.read_text().replace("= auto", "= 9g"))
         tap.is_(installed(("memcached -m 12000", 5)), "9g", "the operator's number stays")

@@ -213,7 +213,7 @@ member_install(struct install *in, const char *conf, const char *host)
         file_install(in, "region.password", FILE_SET_SERVICE);
         file_install(in, "region-ca.pem", FILE_SET_PUBLIC);
     }
-    conf = memory_share_apply(s, conf, file_set_get(s, record_name(in, "magpie.conf")));
+    conf = memory_share_apply(s, conf);
     if (own->zone) {
         conf = file_set_text(s, "zone = %s\n%s", own->zone, conf);
     }

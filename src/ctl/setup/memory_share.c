@@ -129,22 +129,16 @@ limit_replace(struct file_set *s, const char *conf, size_t mib)
 }
 
 const char *
-memory_share_apply(struct file_set *s, const char *conf, const char *earlier)
+memory_share_apply(struct file_set *s, const char *conf)
 {
     const char *value = file_set_value(s, conf, "memory_limit", '=');
     uint64_t taken = memcached_mib(s->root), total = machine_mib(s->root);
-    const char *room = file_set_text(s, "memory_max = %zum  # room to grow", auto_mib(total));
 
-    if (!value || strcmp(value, "auto") != 0 || total == 0) {
+    if (!value || strcmp(value, "auto") != 0 || total == 0 || taken == 0) {
         return conf;
     }
-    /* This line stays after memcached has stopped, because its removal would need a restart. */
-    if (!file_set_value(s, conf, "memory_max", '=') &&
-        (taken > 0 || (earlier && file_set_has_line(earlier, room)))) {
-        conf = file_set_text(s, "%s\n%s", room, conf);
-    }
-    if (taken == 0) {
-        return conf;
+    if (!file_set_value(s, conf, "memory_max", '=')) {
+        conf = file_set_text(s, "memory_max = %" PRIu64 "m  # room to grow\n%s", total, conf);
     }
     size_t mib = auto_mib(total > taken ? total - taken : 1);
 

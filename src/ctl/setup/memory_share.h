@@ -8,6 +8,6 @@
 #include "ctl/setup/file_set.h"
 
 /* Returns the configuration, with a number in place of "memory_limit = auto" if a memcached runs.
- * Says so on standard error. Reads /proc and /sys below the root of the set. earlier is the
- * configuration of the last installation, or NULL. */
-const char *memory_share_apply(struct file_set *s, const char *conf, const char *earlier);
+ * It then adds memory_max, so that the node can grow without a restart, and says so on standard
+ * error. Reads /proc and /sys below the root of the set. */
+const char *memory_share_apply(struct file_set *s, const char *conf);
