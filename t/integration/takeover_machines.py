@@ -159,16 +159,25 @@ def steps_run_as_printed(net, _):
         found = []
         for line in text.replace("/etc/magpie", str(etc)).splitlines():
             if line == "systemctl disable --now memcached":
-                old.stop()
+                olds[-1].stop()
+            elif line == "systemctl enable --now memcached":
+                olds.append(memcached_start())
             elif line.startswith("systemctl"):
                 for earlier in gateways:
                     earlier.kill()
                     earlier.wait()
-                gateways.append(gateway_start())
+                if "disable" not in line:
+                    gateways.append(gateway_start())
             elif not line.startswith("conf="):
-                pages.shell(site.top, "conf=%s/magpied-gateway.conf; %s" % (etc, line))
-            found.append(reads(net, APPLICATION, "10.0.0.1"))
+                pages.shell(os.path.dirname(RULES), f"conf={etc}/magpied-gateway.conf; {line}")
+            found.append(reads(net, APPLICATION, FIRST))
         return found
+
+    def memcached_start():
+        server = Server("-l", "127.0.0.1," + FIRST, "-p", 11211, program=MEMCACHED)
+        site.callback(shutil.rmtree, server.dir, ignore_errors=True)
+        site.callback(server.kill)
+        return server
 
     def gateway_start():
         site.localize("g", "magpied-gateway.conf")
@@ -182,25 +191,30 @@ def steps_run_as_printed(net, _):
         assert code == DONE, said
         return process
 
-    start, finish = (text for text in pages.blocks("doc/migrating.md", "sh") if "$conf" in text)
-    example, = (text for text in pages.blocks("doc/migrating.md", "console") if "--move" in text)
-    net.shell("ip addr add 10.0.0.1/24 dev bridge0")
-    net.inside(APPLICATION, "ip addr add 10.0.0.11/24 dev wire0")
-    with Site() as site, Server("-l", "127.0.0.1,10.0.0.1", "-p", 11211, program=MEMCACHED) as old:
-        etc, gateways = site.top / "g/etc/magpie", []
-        site.init("10.0.0.1")
+    def printed(language, word):
+        return [pages.localized(text, {"10.0.0.1": FIRST})
+                for text in pages.blocks("doc/migrating.md", language) if word in text]
+
+    (start, finish, back), (example,) = printed("sh", "$conf"), printed("console", "--move")
+    with Site() as site:
+        etc, gateways, olds = site.top / "g/etc/magpie", [], [memcached_start()]
+        site.init(FIRST)
         site.install("node", "m")
         site.install("gateway-default", "g")
-        site.start("m", "10.0.0.1")
-        write(old, {**records(b"other", 999), b"key": b"value"})
+        site.start("m", FIRST)
+        write(olds[0], {**records(b"other", 999), b"key": b"value"})
         shell(start)
-        with connect(net, APPLICATION, "10.0.0.1"):
+        with connect(net, APPLICATION, FIRST):
             pages.check(os.path.dirname(RULES), example)
         found = shell(finish)
         tap.is_([one and one[1] for one in found], [b"value"] * len(found),
                 "the application is served after each line of step 5")
         tap.is_((found[-1][0], pages.shell(site.top, "nft list ruleset; ss -Hltn sport 11311")),
                 (gateways[-1].pid, ""), "no rule and no further port is left")
+        found = shell(back)
+        tap.is_([one and one[1] for one in found[:-2]] + found[-2:],
+                [b"value"] * (len(found) - 2) + [(olds[-1].pid, None)] * 2,
+                "the way back serves it after each line, and ends at an empty memcached")
 
 
 def main():

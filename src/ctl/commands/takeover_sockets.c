@@ -128,23 +128,32 @@ link_find(struct slice rows, const struct addr *own, struct takeover_socket *ret
     return found;
 }
 
-static void
-socket_count(const struct takeover_socket *one, uint16_t port, struct takeover_sockets *sum)
+/* True if the kernel has the server's end of the connection, and no FIN has arrived there. */
+static bool
+is_established(const struct takeover_socket *client)
 {
-    bool is_tcp = one->addr.port != 0, is_local_tcp = is_tcp && sum->is_here;
     uid_t owner;
 
+    return tcp_diag_owner(&client->server, &client->addr, &owner);
+}
+
+/* is_visible: the kernel tells about the server's connections. The server may still list one that
+ * its client has closed. */
+static void
+socket_count(const struct takeover_socket *one, uint16_t port, bool is_visible,
+             struct takeover_sockets *sum)
+{
+    bool is_on_port =
+        one->addr.port != 0 && (one->is_listener ? one->addr : one->server).port == port;
+
     if (one->is_listener) {
-        if (is_tcp && one->addr.port == port) {
+        if (is_on_port) {
             takeover_sockets_add(&sum->listening, &one->addr);
         }
-    } else if (is_local_tcp && !tcp_diag_owner(&one->server, &one->addr, &owner)) {
-        return; /* the client has closed it, and the server has not noticed that yet */
-    } else if (!is_tcp || one->server.port != port ||
-               (is_local_tcp && takeover_sockets_is_spared(one))) {
+    } else if (!is_on_port || (is_visible && takeover_sockets_is_spared(one))) {
         sum->staying++;
         memcpy(sum->staying_name, one->name, sizeof one->name);
-    } else if (port != 0) {
+    } else if (port != 0 && (!is_visible || is_established(one))) {
         takeover_sockets_add(&sum->used, &one->server);
         memcpy(sum->used_by, one->name, sizeof one->name);
     }
@@ -163,9 +172,11 @@ takeover_sockets_ask(struct text_client *l, struct takeover_sockets *ret, struct
 
     *ret = (struct takeover_sockets){ .is_here = is_tcp && takeover_sockets_is_local(l) &&
                                                  memcmp(&link.addr, &own, sizeof own) == 0 };
+    bool is_visible = ret->is_here && is_established(&link);
+
     for (unsigned position = 1; !e && takeover_sockets_next(&rows, &one); position++) {
         if (position != link_position) {
-            socket_count(&one, link.server.port, ret);
+            socket_count(&one, link.server.port, is_visible, ret);
         }
     }
     buf_free(&list);

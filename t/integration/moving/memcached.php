@@ -5,7 +5,8 @@ $given = array_filter(array_slice($argv, 4));
 
 if ($name == 'PHP sessions') {
     foreach (['session.save_handler=memcached', "session.save_path=$servers",
-              'session.use_cookies=0', 'session.cache_limiter=', ...$given] as $line) {
+              'session.use_cookies=0', 'session.cache_limiter=',
+              'memcached.sess_connect_timeout=60000', ...$given] as $line) {
         if (ini_set(...explode('=', $line, 2)) === false) {
             exit("invalid: $line\n");
         }
@@ -18,6 +19,8 @@ if ($name == 'PHP sessions') {
     if (!$cache->setOptions(eval('return [' . implode(', ', $given) . '];'))) {
         exit("invalid options\n");
     }
+    $cache->setOptions([Memcached::OPT_CONNECT_TIMEOUT => 60000,
+                        Memcached::OPT_POLL_TIMEOUT => 60000]);
     $cache->addServers(array_map(fn ($one) => explode(':', $one), explode(',', $servers)));
     $set = fn ($key) => $cache->set($key, 'value');
     $delete = fn ($key) => $cache->delete($key);

@@ -17,7 +17,8 @@ elif name == "python-memcache":
     cache = memcache.Client(servers, socket_timeout=60, **eval(f"dict({pause})"))
 elif name == "pylibmc":
     import pylibmc
-    cache = pylibmc.Client(servers, behaviors=eval("{%s}" % given))
+    cache = pylibmc.Client(servers, behaviors={"connect_timeout": 60000, "_poll_timeout": 60000,
+                                               **eval("{%s}" % given)})
 else:
     import bmemcached
     cache = getattr(bmemcached, copies or "Client")(servers, socket_timeout=60)
