@@ -92,6 +92,9 @@ known_seeds_run(void)
         { 20002001, "the versions jumped past a delayed flush before it was due" },
         { 20002400, "a write that a flush had taken was erased in a region that kept flushes out" },
         { 20001060, "a region that returned empty had lost its repeats" },
+        { 20021546, "a node crashed with repeats before its starting member had a report" },
+        { 20030145, "a tenant's flush hid its deletion by prefix from another region" },
+        { 20031719, "a region lost its repeats with its list of regions" },
         { 354, "a region took files from a crash for those of a member that had returned" },
         { 3000174, "a replica forgot the touch of a copy that its primary had evicted" },
     };

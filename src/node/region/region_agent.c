@@ -27,8 +27,9 @@ struct region_agent {
     struct region_queue drained; /* takes the place of an inbox's queue */
     struct region_repeats repeats;
     usec_t drain_at, marks_at, changed_at;
-    usec_t flush_due;      /* of a delayed flush */
-    uint64_t flush_covers; /* a version from before it was due; versions may jump until then */
+    usec_t flush_due;          /* of a delayed flush */
+    uint64_t flush_covers;     /* a version from before it was due; versions may jump until then */
+    uint64_t unrepeated_until; /* the repeats end with the list of regions */
     uint64_t view_number;
     bool has_served;
     bool was_alone; /* the node has served without other regions */
@@ -123,6 +124,9 @@ links_replace(struct region_agent *a, const struct region_list *list)
     struct region_link old[REGIONS_MAX];
     unsigned taken = 0;
 
+    if (a->in.count > 0) {
+        a->unrepeated_until = num_max_u64(a->link[0].dropped, a->link[0].deletes_until);
+    }
     for (unsigned k = 0; k < a->in.count; k++) {
         region_link_close(&a->link[k]);
         old[k] = a->link[k];
@@ -139,7 +143,9 @@ links_replace(struct region_agent *a, const struct region_list *list)
             taken |= 1u << k;
         } else {
             region_link_init(&a->link[i], &list->entry[i], &a->context);
-            a->link[i].dropped = i != 0 && (a->in.count > 0 || a->was_alone) ? deleted : 0;
+            a->link[i].dropped = i == 0                            ? a->unrepeated_until
+                                 : a->in.count > 0 || a->was_alone ? deleted
+                                                                   : 0;
         }
     }
     for (unsigned k = 0; k < a->in.count; k++) {

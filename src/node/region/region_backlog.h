@@ -15,7 +15,7 @@
  * - the region has known an earlier cluster of this name, and was out of reach when this one began
  *   without files. The cut may be older than the end of that cluster, and of its queues;
  * - a member does not list the region, or has release 0.5.0;
- * - this region ignores a delete, because its pools differ;
+ * - this region ignores a delete, because its pools differ, or lists no region before its repeat;
  * - the region's address leads to another cluster than before.
  *
  * The other region compares if `dropped` is above that link's `reached`, up to which it has ever

@@ -384,12 +384,10 @@ static bool
 prefix_is_deleted(const struct store *s, struct slice key, uint64_t version)
 {
     const struct pool_prefix *pool = pools_prefix_of(s->removals.pools, key);
-    const struct prefix_scopes *scopes = &s->prefixes.scopes;
     struct slice shortest = pool != NULL ? pool->bytes : SLICE("\0");
 
     return prefix_rules_kill_plain(&s->prefixes, key, version) ||
-           (prefix_scopes_find(scopes, key, version, 0) != NULL &&
-            prefix_scopes_find(scopes, shortest, version, 0) == NULL);
+           prefix_scopes_separate(&s->prefixes.scopes, key, shortest, version);
 }
 
 enum store_merged
