@@ -87,14 +87,14 @@ region_codec_write_command(struct buf *out, enum region_verb verb, const struct 
 }
 
 bool
-region_codec_write_walk(struct buf *out, struct slice prefix, uint64_t version)
+region_codec_write_walk(struct buf *out, struct slice prefix, uint64_t version, bool is_flush)
 {
     char text[BASE64_TEXT_LEN(KEY_MAX)] = "-";
     int len = prefix.len > 0 ? (int)(base64_emit(text, prefix) - text) : 1;
 
     return buf_printf(out,
-                      "delete_prefix %.*s b no_count " REGION_CODEC_WALK_WORD "=%" PRIu64 "\r\n",
-                      len, text, version);
+                      "delete_prefix %.*s b no_count " REGION_CODEC_WALK_WORD "=%" PRIu64 "%s\r\n",
+                      len, text, version, is_flush ? " flush" : "");
 }
 
 char *

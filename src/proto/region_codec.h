@@ -47,8 +47,9 @@ enum { REGION_MARK_STALE = 1, REGION_MARK_WIN_SENT = 2, REGION_MARK_KEY_BINARY =
 MUST_CHECK bool region_codec_write_command(struct buf *out, enum region_verb verb,
                                            const struct record *r, uint64_t as_of);
 /* Appends the delete_prefix that carries a PREFIX out; only a trusted connection may send it. */
-MUST_CHECK bool region_codec_write_walk(struct buf *out, struct slice prefix, uint64_t version);
-#define REGION_CODEC_WALK_WORD "region" /* followed by =VERSION */
+MUST_CHECK bool region_codec_write_walk(struct buf *out, struct slice prefix, uint64_t version,
+                                        bool is_flush);
+#define REGION_CODEC_WALK_WORD "region" /* followed by =VERSION, and "flush" if it is one */
 
 /* Writes the words of a VA after BYTES, and returns their end. */
 char *region_codec_emit_record(char *out, const struct reply *r);

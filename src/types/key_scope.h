@@ -17,6 +17,8 @@
 
 #define KEY_SCOPE_ENTRIES  1280u /* the prefixes of pools_file and of write_levels, and one more */
 #define KEY_SCOPE_INCLUDES UINT64_C(1)
+/* Excludes the empty prefix, which changes nothing. It says that the scope is no flush_all. */
+#define KEY_SCOPE_NO_FLUSH UINT64_C(0)
 
 struct key_scope {
     uint32_t id, count;

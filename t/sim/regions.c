@@ -95,6 +95,7 @@ known_seeds_run(void)
         { 20021546, "a node crashed with repeats before its starting member had a report" },
         { 20030145, "a tenant's flush hid its deletion by prefix from another region" },
         { 20031719, "a region lost its repeats with its list of regions" },
+        { 20041130, "a deletion of a whole pool by its prefix passed for a flush" },
         { 354, "a region took files from a crash for those of a member that had returned" },
         { 3000174, "a replica forgot the touch of a copy that its primary had evicted" },
     };

@@ -204,7 +204,7 @@ exec_scan_keys(struct exec_ctx *x, const struct command *c, struct reply *r)
 
 /* As walk_begin(), for the keys of only the prefix's own pool. */
 static enum reply_code
-walk_begin_for_region(struct exec_ctx *x, const struct key_walk *asked)
+walk_begin_for_region(struct exec_ctx *x, const struct key_walk *asked, bool is_flush)
 {
     const struct pools *p = settings_pools(x->worker->node->settings);
     struct slice prefix = slice_of(asked->text, asked->text_len);
@@ -217,6 +217,9 @@ walk_begin_for_region(struct exec_ctx *x, const struct key_walk *asked)
             if (p->prefix[i].bytes.len > prefix.len && slice_starts(p->prefix[i].bytes, prefix)) {
                 (void)key_scope_add(scope, p->prefix[i].bytes, false); /* it holds all prefixes */
             }
+        }
+        if (scope->count > 1 && prefix.len > 0 && !is_flush) {
+            (void)key_scope_add(scope, SLICE(""), false); /* KEY_SCOPE_NO_FLUSH */
         }
         if (scope->count > 1 || prefix.len == 0) {
             x->client->walk->scope = scope;
@@ -234,7 +237,7 @@ exec_delete_prefix(struct exec_ctx *x, const struct command *c, struct reply *r)
                              .protocol = PROTO_TEXT,
                              .action = WALK_COUNT };
     struct slice rest = c->args, prefix = token_next(&rest);
-    bool is_base64 = false;
+    bool is_base64 = false, is_flush = false;
 
     r->code = RPL_PREFIX_USAGE;
     for (struct slice word; (word = token_next(&rest)).len > 0;) {
@@ -246,6 +249,8 @@ exec_delete_prefix(struct exec_ctx *x, const struct command *c, struct reply *r)
             walk.skips_count = true;
         } else if (slice_is(word, "progress")) {
             walk.shows_progress = true;
+        } else if (walk.is_of_region && slice_is(word, "flush")) {
+            is_flush = true;
         } else if (x->client->accepts == SESSION_TRUSTED && x->client->tenant == NULL &&
                    slice_is(slice_take(&word, '='), REGION_CODEC_WALK_WORD) &&
                    num_token_u64(word, &walk.version)) {
@@ -257,7 +262,7 @@ exec_delete_prefix(struct exec_ctx *x, const struct command *c, struct reply *r)
     }
     if (walk.is_of_region) {
         if (slice_is(prefix, "-") || text_take(&walk, prefix, true, KEY_MAX)) {
-            r->code = walk_begin_for_region(x, &walk);
+            r->code = walk_begin_for_region(x, &walk, is_flush);
         }
     } else if (text_take(&walk, prefix, is_base64, KEY_MAX) && walk.text_len > 0 &&
                !(walk.skips_count && walk.kind == KEY_WALK_DRY_RUN)) {

@@ -165,7 +165,8 @@ job_ask(struct region_link *l, struct region_job *j, const struct record *r)
     /* Values may have grown since they were queued, and fill the buffer. */
     if (side->conn.state != REGION_CONN_OPEN || side->conn.out.len > 2 * WINDOW_BYTES ||
         !(e->step == REGION_STEP_WALK
-              ? region_codec_write_walk(&side->conn.out, record.key, e->version)
+              ? region_codec_write_walk(&side->conn.out, record.key, e->version,
+                                        (e->options & REGION_OPTION_FLUSH) != 0)
               : region_codec_write_command(&side->conn.out, steps[e->step].verb, &record,
                                            has_as_of ? job_as_of(l, j, record.key) : 0))) {
         job_fail(l, j);

@@ -103,15 +103,16 @@ prefix_scopes_find(const struct prefix_scopes *all, struct slice key, uint64_t v
 }
 
 bool
-prefix_scopes_separate(const struct prefix_scopes *all, struct slice key, struct slice other,
-                       uint64_t version)
+prefix_scopes_delete(const struct prefix_scopes *all, struct slice key, struct slice pool,
+                     uint64_t version)
 {
     for (uint32_t i = 0, count = LOAD(all->count); i < count; i++) {
         const struct prefix_scope *scope = LOAD(all->number[i]) != 0 ? all->scope[i] : NULL;
         uint32_t reuses = scope != NULL ? LOAD(scope->reuses) : 0;
 
         if (scope != NULL && version <= LOAD(scope->version) && scope_includes(scope, key) &&
-            !scope_includes(scope, other) && LOAD(scope->reuses) == reuses) {
+            (LOAD(scope->entry[0]) == KEY_SCOPE_NO_FLUSH || !scope_includes(scope, pool)) &&
+            LOAD(scope->reuses) == reuses) {
             return true;
         }
     }

@@ -39,9 +39,11 @@ bool prefix_scopes_add_locked(struct store *s, const struct removal_note *note);
  * have changed after so many changes. Any thread. */
 struct prefix_scope *prefix_scopes_find(const struct prefix_scopes *all, struct slice key,
                                         uint64_t version, uint64_t since);
-/* True if a scope kills the key's record of this version, but not that of `other`. Any thread. */
-bool prefix_scopes_separate(const struct prefix_scopes *all, struct slice key, struct slice other,
-                            uint64_t version);
+/* True if a deletion by prefix kills the key's record of this version. A scope that includes
+ * `pool`, the shortest key of its pool, is a flush_all unless it has KEY_SCOPE_NO_FLUSH. Any
+ * thread. */
+bool prefix_scopes_delete(const struct prefix_scopes *all, struct slice key, struct slice pool,
+                          uint64_t version);
 /* Counts an item that the scope has killed. NULL is allowed. */
 void prefix_scopes_count_locked(struct prefix_scope *scope);
 /* Returns the number of the change that has applied a SCOPE_FLUSH, or of a later one that the sweep

@@ -378,8 +378,7 @@ store_has_flushed(const struct store *s, struct slice key, uint64_t version)
            prefix_rules_kill(&s->prefixes, key, version);
 }
 
-/* True if a deletion by prefix covers that version of the key. A scope that covers the key's whole
- * pool counts as a flush_all. */
+/* True if a deletion by prefix covers that version of the key. */
 static bool
 prefix_is_deleted(const struct store *s, struct slice key, uint64_t version)
 {
@@ -387,7 +386,7 @@ prefix_is_deleted(const struct store *s, struct slice key, uint64_t version)
     struct slice shortest = pool != NULL ? pool->bytes : SLICE("\0");
 
     return prefix_rules_kill_plain(&s->prefixes, key, version) ||
-           prefix_scopes_separate(&s->prefixes.scopes, key, shortest, version);
+           prefix_scopes_delete(&s->prefixes.scopes, key, shortest, version);
 }
 
 enum store_merged
