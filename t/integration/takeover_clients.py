@@ -9,6 +9,7 @@ import contextlib
 import os
 import pathlib
 import re
+import select
 import shutil
 import subprocess
 import sys
@@ -54,6 +55,7 @@ CLIENTS = {
     "twemproxy": (PYTHON, "/usr/sbin/nutcracker"),
 }
 NONE = ["", "", ""]
+HARMS = {"python-memcache": {"failover", "pause"}, "bmemcached": {"copies"}}
 
 
 def rows():
@@ -130,12 +132,14 @@ def each_row_survives_a_takeover(net, c, stack):
     old, other = (stack.enter_context(Server("-l", "0.0.0.0", "-p", port, program=MEMCACHED))
                   for port in (11211, 11212))
     clients, folder = [], pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-    for name, settings in [*table, ("python-memcache", NONE), ("bmemcached", NONE)]:
+    for name, settings in [*table, *((name, NONE) for name in HARMS)]:
         if not os.path.exists(CLIENTS[name][1]):
             tap.skip(name, "it is not installed")
             continue
         clients.append(Client(stack, net, folder, "row%02d-" % len(clients), (name, settings)))
-        assert clients[-1].process.stdout.readline() == b"stored\n", clients[-1].errors.read_text()
+        output = clients[-1].process.stdout
+        assert select.select([output], [], [], 5 * DEADLINE)[0], name + " does not answer"
+        assert output.readline() == b"stored\n", clients[-1].errors.read_text()
     placed = [(client.keys(old), client.keys(other)) for client in clients]
     assert wait_until(lambda: gateway.ctl("sync-status")[0] == DONE)
     result = takeover(gateway, old, "--move", "nft -f %s/contrib/takeover.nft" % TOP)
@@ -147,7 +151,7 @@ def each_row_survives_a_takeover(net, c, stack):
         if (client.name, client.settings) in table:
             tap.is_(harms, set(), client.name, client.errors.read_text())
         else:
-            tap.ok(harms, "%s does harm without its row: %s" % (client.name, sorted(harms)))
+            tap.is_(harms, HARMS[client.name], client.name + " does harm without its row")
 
 
 def main():

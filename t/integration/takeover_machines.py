@@ -125,10 +125,13 @@ def move_that_leaves_clients_out_fails(net, c):
     spare = "%s; nft insert rule inet takeover arriving ip daddr %s accept" % (MOVE, SECOND)
     for port, move, why in ((11312, MOVE, "get no answer at"),
                             (11311, spare, "left out the clients at " + SECOND)):
-        with servers(c, port=port) as (gateway, old), connect(net, APPLICATION, SECOND):
+        hosts = "127.0.0.1," + SECOND
+        with servers(c, hosts, hosts, port) as (gateway, old), connect(net, APPLICATION, SECOND):
             status, _, said = takeover(gateway, old, "--move", move)
             tap.ok(status == SPLIT and why in said and "nft delete table inet takeover" in said,
                    why, said)
+            status, _, said = takeover(gateway, old, "--resume", "--move", move)
+            tap.ok(status == SPLIT and why in said, "and with --resume", said)
             nft("delete table inet takeover")
             tap.is_(reads(net, APPLICATION, SECOND), (old.pid, b"value"), "that undoes the move")
 
@@ -156,7 +159,7 @@ def steps_run_as_printed(net, _):
     """This process stands in for systemd."""
     def shell(text):
         """Runs the lines one by one.  Returns what the application reads after each."""
-        found = []
+        found, variables = [], ""
         for line in text.replace("/etc/magpie", str(etc)).splitlines():
             if line == "systemctl disable --now memcached":
                 olds[-1].stop()
@@ -168,8 +171,11 @@ def steps_run_as_printed(net, _):
                     earlier.wait()
                 if "disable" not in line:
                     gateways.append(gateway_start())
-            elif not line.startswith("conf="):
-                pages.shell(os.path.dirname(RULES), f"conf={etc}/magpied-gateway.conf; {line}")
+            elif line.startswith("conf="):
+                variables = line + "; "
+            else:
+                pages.shell(os.path.dirname(RULES), variables + line)
+            assert reads(net, STRANGER, FIRST, 11311) is None, "port 11311 is open after " + line
             found.append(reads(net, APPLICATION, FIRST))
         return found
 
@@ -212,8 +218,8 @@ def steps_run_as_printed(net, _):
         tap.is_((found[-1][0], pages.shell(site.top, "nft list ruleset; ss -Hltn sport 11311")),
                 (gateways[-1].pid, ""), "no rule and no further port is left")
         found = shell(back)
-        tap.is_([one and one[1] for one in found[:-2]] + found[-2:],
-                [b"value"] * (len(found) - 2) + [(olds[-1].pid, None)] * 2,
+        tap.is_([one and one[1] for one in found[:-3]] + found[-3:],
+                [b"value"] * (len(found) - 3) + [(olds[-1].pid, None)] * 3,
                 "the way back serves it after each line, and ends at an empty memcached")
 
 

@@ -77,13 +77,28 @@ def prefix_of_another_team_is_refused():
         site.init("N1 --team shop=shop. --team wiki --team default --sessions shop=shop.s:")
         pools = (site.cache / "node/pools").read_text()
         tap.is_(pools.count("users=shop,default"), 2, "default shares both pools of shop", pools)
-        for word in "blog=shop.a", "blog=wiki:a", "wiki=w.", "default=d.", "blog=":
+        for word in "blog=shop.a", "blog=wiki:a", "wiki=w.", "default=d.", "blog=", "blog=a#b":
             tap.is_(site.init("--team " + word)[0], 2, word)
+        for word in "shop=wiki:s:", "shop=session:":
+            tap.is_(site.init("--sessions " + word)[0], 2, "sessions beyond the team: " + word)
         tap.is_((site.init("--team shop=shop. --team shop")[0],
                  (site.cache / "node/pools").read_text()), (0, pools), "a repeat changes nothing")
+
+
+def keys_keep_their_options_and_their_team():
+    with Site() as site:
+        site.init("N1 --sessions app.blog.s: --sessions memc.sess.key.")
+        file = site.cache / "node/pools"
+        file.write_text(file.read_text().replace("default reserve", "default near=1s reserve"))
+        for word in "blog=app.blog.", "shop=app.", "php=memc.sess.key.", "php":
+            tap.is_(site.init("--team " + word)[0], 0, word)
+        pools = {words[0]: words for words in map(str.split, file.read_text().splitlines()) if words}
+        tap.is_([pools[name][-1] for name in ("default.sessions", "default.sessions2")],
+                ["users=blog,default", "users=php,default"], "sessions go to the closest team")
+        tap.ok("near=1s" in pools["shop"], "a team's pool has the options of default", pools)
 
 
 if __name__ == "__main__":
     program_exists()
     tap.run([applications_become_teams_with_their_keys, team_that_would_hide_keys_is_named,
-             prefix_of_another_team_is_refused])
+             prefix_of_another_team_is_refused, keys_keep_their_options_and_their_team])

@@ -122,6 +122,10 @@ def mostly_skipped_input_fails():
                    for one in Flow(port).whole(text_set(b"k", value))]
         code, _, said = shadow(s, pcap(packets))
         tap.ok(code == NO and "like a login" in said, "most commands look like logins", said)
+        flow = Flow(40000)
+        packets = flow.whole(text_set(b"k", b"a b" * 100) + text_set(b"k"))
+        code, _, said = shadow(s, pcap(packets))
+        tap.ok(code == NO and "like a login" in said, "most bytes do", said)
 
 
 def verdict_has_errors_latency_and_all_nodes():

@@ -38,6 +38,7 @@ struct takeover {
     struct subcommand_call *call;
     struct takeover_mark mark;
     struct takeover_plan plan;
+    struct takeover_arrival arrival;
     struct key_recency recency;
     struct old_server old;
     uint64_t duplicates;    /* keys that another old server had too */
@@ -193,9 +194,9 @@ move_undo(struct takeover *t, struct err_detail *d)
 /* Records the old server's writes if the clients are missing, so that --resume can tell whether
  * they have come late, or have gone back. */
 static err_t
-clients_await(struct takeover *t, struct takeover_arrival *arrival, struct err_detail *d)
+clients_await(struct takeover *t, struct err_detail *d)
 {
-    err_t e = takeover_arrival_await(arrival, d);
+    err_t e = takeover_arrival_await(&t->arrival, d);
 
     if (e != ERR_DENIED) {
         return e;
@@ -205,21 +206,24 @@ clients_await(struct takeover *t, struct takeover_arrival *arrival, struct err_d
     if (takeover_mark_enter(&t->mark, &t->call->link, TAKEOVER_BEGUN, d)) {
         fprintf(stderr, "magpiectl: %s\n", d->text);
     }
-    return err_set(d, ERR_DENIED,
-                   "nothing was copied; to undo the move, %sreverse the command of --move, as with "
-                   "\"nft delete table inet takeover\"; if the clients are only idle, or the move "
-                   "is mended, add --resume",
-                   arrival->has_arrived ? "restart memcached empty, and " : "");
+    return err_set(
+        d, ERR_DENIED,
+        "nothing was copied; to undo the move, %sreverse the command of --move, as with "
+        "\"nft delete table inet takeover\"; if the clients are only idle, or the move "
+        "is mended, add --resume",
+        t->arrival.is_blocked && !t->arrival.has_arrived ? "" : "restart memcached empty, and ");
 }
 
 static err_t
 clients_move(struct takeover *t, struct err_detail *d)
 {
-    struct takeover_arrival arrival = { .call = t->call,
-                                        .old = &t->run.from,
-                                        .sockets = &t->plan.old.sockets };
     bool is_cluster_used = false, is_split = false;
-    err_t e = takeover_arrival_begin(&arrival, d);
+
+    t->arrival = (struct takeover_arrival){ .call = t->call,
+                                            .old = &t->run.from,
+                                            .sockets = &t->plan.old.sockets,
+                                            .is_resumed = t->mark.stage == TAKEOVER_BEGUN };
+    err_t e = takeover_arrival_begin(&t->arrival, d);
 
     e = e ? e : old_ask(t, d);
     if (!e) {
@@ -227,14 +231,14 @@ clients_move(struct takeover *t, struct err_detail *d)
                                             : move_begin(t, d);
     }
     t->writes_before = t->mark.writes;
-    e = e ? e : takeover_arrival_mark(&arrival, d);
+    e = e ? e : takeover_arrival_mark(&t->arrival, d);
     e = e ? e : takeover_move_run(t->call, &t->run.from, &is_split, &t->mark.writes, d);
     e = e ? e : old_ask(t, d);
     t->has_moved = !e;
     if (!e && (is_split || (is_cluster_used && t->mark.writes != t->writes_before))) {
         return split_report(t, "while the move was under way", d);
     }
-    return e ? e : clients_await(t, &arrival, d);
+    return e ? e : clients_await(t, d);
 }
 
 /* -- the copy ---------------------------------------------------------------------------------- */
@@ -294,6 +298,9 @@ summary_print(const struct takeover *t, struct err_detail *d)
         return ERR_OK;
     }
     output_begin(&s);
+    if (t->has_moved) {
+        json_put_text(&s.json, "arrived", takeover_arrival_word(&t->arrival));
+    }
     json_put_int(&s.json, "copied", (int64_t)n->copied);
     json_put_int(&s.json, "changed", (int64_t)changed);
     json_put_int(&s.json, "duplicates", (int64_t)t->duplicates);
@@ -339,6 +346,10 @@ items_copy(struct takeover *t, struct err_detail *d)
     }
     if ((t->call->given & SUBCOMMAND_JSON) == 0) {
         puts("moved        the old server gets no more commands");
+        if (t->has_moved) {
+            printf("arrived      %s%s\n", takeover_arrival_word(&t->arrival),
+                   takeover_arrival_advice(&t->arrival));
+        }
         fflush(stdout);
     }
     if (t->mark.skips_copy) {

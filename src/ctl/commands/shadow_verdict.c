@@ -5,6 +5,8 @@
 #include "ctl/commands/commands.h"
 #include <math.h>
 
+#define LOGIN_BYTES 160 /* at most, on average */
+
 #define UPTIME_SLACK 3 /* seconds, for rounding and slow replies */
 
 struct figures {
@@ -152,18 +154,20 @@ json_print(const struct shadow_counts *n, const struct figures *f, struct err_de
     return output_end(&out, d);
 }
 
-/* Returns the reason if most of the input was skipped, or else NULL. A real login is no loss, and
- * has a command after it. */
+/* Returns the reason if most of the input was skipped, or else NULL. A real login is no loss. It
+ * is short, and has a command after it. */
 static const char *
 skipped_explain(const struct shadow_counts *n)
 {
     unsigned long long dropped = n->unsent_bytes - n->login_bytes;
+    bool are_logins = n->logins <= n->commands && n->login_bytes <= n->logins * LOGIN_BYTES;
 
-    if (n->logins > n->commands) {
+    if (!are_logins && n->unsent_bytes + n->lost_bytes > n->sent_bytes &&
+        n->login_bytes >= dropped + n->lost_bytes) {
         return "a connection's first set looks like a login if its value has a blank; capture "
                "longer connections";
     }
-    if (dropped + n->lost_bytes <= n->sent_bytes) {
+    if ((are_logins ? dropped : n->unsent_bytes) + n->lost_bytes <= n->sent_bytes) {
         return NULL;
     }
     return dropped > n->lost_bytes

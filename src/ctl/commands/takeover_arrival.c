@@ -74,7 +74,7 @@ probes_choose(struct takeover_arrival *a)
         }
     }
     for (const struct addr *one = all.addr; one < all.addr + all.count; one++) {
-        if (takeover_sockets_is_own(one) && probe(a, one) != 0) {
+        if (takeover_sockets_is_own(one) && (a->is_resumed || probe(a, one) != 0)) {
             takeover_sockets_add(&a->probed, one);
         }
     }
@@ -115,7 +115,7 @@ is_used(const struct takeover_arrival *a, const struct addr *address)
             return true;
         }
     }
-    return false;
+    return a->is_resumed && !addr_is_loopback(address);
 }
 
 static struct probes
@@ -177,6 +177,8 @@ takeover_arrival_await(struct takeover_arrival *a, struct err_detail *d)
     bool needs_commands = a->was_busy || (had_clients && probes.moved == 0);
     usec_t end = clock_now() + WAIT_SECONDS * USEC_PER_SEC;
 
+    a->has_probed = probes.moved > 0;
+    a->is_blocked = probes.moved == 0 && probes.silent != NULL;
     e = e ? e : gateway_poll(a, &probes, d);
     if (!e && probes.moved > 0 && (probes.silent || probes.unmoved)) {
         return absence_report(a, &probes, d);
@@ -193,4 +195,20 @@ takeover_arrival_await(struct takeover_arrival *a, struct err_detail *d)
         e = gateway_poll(a, &probes, d);
     }
     return e;
+}
+
+const char *
+takeover_arrival_word(const struct takeover_arrival *a)
+{
+    return a->has_arrived ? "clients" : a->has_probed ? "probes" : "nothing";
+}
+
+const char *
+takeover_arrival_advice(const struct takeover_arrival *a)
+{
+    if (a->has_arrived) {
+        return "";
+    }
+    return a->has_probed ? " from this machine; no client has sent a command yet"
+                         : "; check that the move leads a client to the gateway";
 }

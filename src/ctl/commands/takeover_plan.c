@@ -306,7 +306,9 @@ text_print(const struct takeover_plan *p)
         printf("clients      %u at %s, by IPv%d\n", used->sockets[i],
                addr_print(&used->addr[i], ours), addr_is_v4(&used->addr[i]) ? 4 : 6);
     }
-    printf("verdict      %s\n", p->refusals.len > 0 ? "refused" : "ready");
+    printf("verdict      %s\n", p->refusals.len > 0   ? "refused"
+                                : p->warnings.len > 0 ? "ready, but see the warnings"
+                                                      : "ready");
 }
 
 static void

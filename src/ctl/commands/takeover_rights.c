@@ -1,11 +1,13 @@
 #include "ctl/commands/takeover_rights.h"
 #include "ctl/cli/server_request.h"
+#include "encoding/sanitize.h"
 
 #define SAMPLE_KEYS 2000u /* finds an application with 0.5 % of the keys */
 
 static err_t
 key_check(struct text_client *gateway, const struct keylist_key *key, struct err_detail *d)
 {
+    char shown[81];
     struct slice line;
     err_t e = server_request_line(gateway, &line, d, "mg %.*s%s u MB", (int)key->len, key->text,
                                   keylist_key_flag(key));
@@ -13,10 +15,11 @@ key_check(struct text_client *gateway, const struct keylist_key *key, struct err
     if (e || !slice_starts(line, SLICE("CLIENT_ERROR access denied"))) {
         return e;
     }
+    (void)sanitize_ascii(slice_of(key->text, key->len), shown, sizeof shown);
     return err_set(d, ERR_DENIED,
-                   "the gateway's team may not use the old server's key %.*s; add the team to "
+                   "the gateway's team may not use the old server's key %s; add the team to "
                    "\"users\" of that key's pool, or use the gateway of the team default",
-                   key->len < 80 ? key->len : 80, key->text);
+                   shown);
 }
 
 err_t

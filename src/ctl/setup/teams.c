@@ -5,6 +5,7 @@
 #include "types/region.h"
 
 #define NAME_LETTERS "abcdefghijklmnopqrstuvwxyz0123456789-_"
+#define BLANKS       " \t\r"
 #define PERCENT      (POOLS_WHOLE / 100)
 #define TEAM_RESERVE (15 * PERCENT)
 
@@ -101,6 +102,13 @@ keeps_its_keys(struct file_set *s, const char *team)
     return conf && !file_set_value(s, conf, "key_prefix", '=');
 }
 
+/* True if the team has only the prefixes that it has claimed. */
+static bool
+owns_prefixes(struct file_set *s, const char *team)
+{
+    return strcmp(team, TEAMS_DEFAULT) != 0 && keeps_its_keys(s, team);
+}
+
 static const char *
 team_prefix(struct file_set *s, const char *team)
 {
@@ -118,6 +126,52 @@ users_of(struct file_set *s, const char *team, bool is_shared)
                : team;
 }
 
+static bool
+pool_is_of_default(const struct pools *pools, unsigned id)
+{
+    return strncmp(pools->pool[id].name, TEAMS_DEFAULT ".", strlen(TEAMS_DEFAULT ".")) == 0 &&
+           pool_has_user(pools, id, TEAMS_DEFAULT);
+}
+
+/* True if a team other than "default" has keys with this prefix, apart from those of inner pools.
+ */
+static bool
+prefix_has_team(const struct pools *pools, struct slice bytes)
+{
+    for (const struct pool_prefix *p = pools->prefix; p < pools->prefix + pools->prefix_count;
+         p++) {
+        for (unsigned i = 0; slice_starts(bytes, p->bytes) && i < pools->tenant_count; i++) {
+            if (pools->tenant[i].right[p->pool] == POOL_RIGHT_WRITE &&
+                !slice_is(pools->tenant[i].name, TEAMS_DEFAULT)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Returns the options that keys keep when they leave the pool "default", each after a blank. */
+static const char *
+options_of_default(struct file_set *s, const struct pools *pools)
+{
+    const char *text = file_set_create(s, "node/pools", ""), *kept = "";
+    struct slice rest = slice_of(text, strlen(text)), line = SLICE("");
+
+    for (unsigned number = 0; number < pools->pool[POOLS_DEFAULT].line; number++) {
+        line = slice_take(&rest, '\n');
+    }
+    const char *at = file_set_copy(s, slice_take(&line, '#'));
+
+    for (size_t len; (len = strcspn(at += strspn(at, BLANKS), BLANKS)) > 0; at += len) {
+        struct slice value = slice_of(at, len), name = slice_take(&value, '=');
+
+        if (name.len < len && !slice_is_listed(name, "reserve max users", ' ')) {
+            kept = file_set_text(s, "%s %.*s", kept, (int)len, at);
+        }
+    }
+    return kept;
+}
+
 /* Gives a team the keys with this prefix, and the pools of "default" within it, such as sessions.
  */
 static void
@@ -131,7 +185,8 @@ prefix_claim(struct file_set *s, const struct pools *pools, const char *team, co
     if (outer && pool_has_user(pools, outer->pool, team)) {
         return;
     }
-    if (outer) {
+    if (outer && !(slice_eq(outer->bytes, bytes) && pool_is_of_default(pools, outer->pool) &&
+                   !prefix_has_team(pools, bytes))) {
         file_set_fail(s, "--team %.64s=%.64s: these keys are in the pool %s; change node/pools",
                       team, prefix, pools->pool[outer->pool].name);
         return;
@@ -139,16 +194,19 @@ prefix_claim(struct file_set *s, const struct pools *pools, const char *team, co
     for (const struct pool_prefix *p = pools->prefix; p < pools->prefix + pools->prefix_count;
          p++) {
         if (slice_starts(p->bytes, bytes) && !is_given[p->pool] &&
-            strncmp(pools->pool[p->pool].name, TEAMS_DEFAULT ".", strlen(TEAMS_DEFAULT ".")) == 0 &&
-            pool_has_user(pools, p->pool, TEAMS_DEFAULT) && !pool_has_user(pools, p->pool, team)) {
+            pool_is_of_default(pools, p->pool) && !prefix_has_team(pools, p->bytes)) {
             pool_insert(s, &pools->pool[p->pool], "users=", file_set_text(s, "%s,", team));
             is_given[p->pool] = true;
         }
     }
+    if (outer) {
+        return;
+    }
     if (own && own->line > 0) {
         pool_insert(s, own, own->name, file_set_text(s, " prefix=%s", prefix));
     } else {
-        pool_add(s, pools, file_set_text(s, "%s prefix=%s", team, prefix),
+        pool_add(s, pools,
+                 file_set_text(s, "%s prefix=%s%s", team, prefix, options_of_default(s, pools)),
                  users_of(s, team, pool_is_listed(pools, TEAMS_DEFAULT)), TEAM_RESERVE);
     }
 }
@@ -156,8 +214,9 @@ prefix_claim(struct file_set *s, const struct pools *pools, const char *team, co
 static void
 own_prefix_add(struct file_set *s, const struct pools *pools, const char *team, const char *prefix)
 {
-    if (strcmp(team, TEAMS_DEFAULT) == 0 || server_request_check(prefix, "", NULL)) {
-        file_set_fail(s, "--team %.64s=%.64s: expected TEAM=PREFIX, not default and without blanks",
+    if (strcmp(team, TEAMS_DEFAULT) == 0 || server_request_check(prefix, "", NULL) ||
+        strchr(prefix, '#')) {
+        file_set_fail(s, "--team %.64s=%.64s: expected TEAM=PREFIX, not default, and no blank or #",
                       team, prefix);
     } else if (file_set_get(s, gateway_conf_name(s, team)) && !keeps_its_keys(s, team)) {
         file_set_fail(s, "--team %.64s=%.64s: this team's gateway adds a prefix already", team,
@@ -202,7 +261,7 @@ teams_add(struct file_set *s, const char *word, const char *seeds)
     secrets_add_login(s, team);
     if (pools && word[len] == '=') {
         own_prefix_add(s, pools, team, word + len + 1);
-    } else if (pools && !pool_is_listed(pools, team)) {
+    } else if (pools && !pool_is_listed(pools, team) && !owns_prefixes(s, team)) {
         pool_add(s, pools, pool, team, TEAM_RESERVE);
     }
     pools_free(pools);
@@ -238,6 +297,18 @@ prefix_is_listed(struct file_set *s, const struct pools *pools, const char *pref
     return is_listed;
 }
 
+static bool
+prefix_is_of_team(struct file_set *s, const struct pools *pools, const char *prefix,
+                  const char *team)
+{
+    struct pools *alone = pools_parse(s, file_set_text(s, "%s prefix=%s", team, prefix));
+    const struct pool_prefix *outer =
+        alone && alone->prefix_count > 0 ? pools_prefix_of(pools, alone->prefix[0].bytes) : NULL;
+
+    pools_free(alone);
+    return outer && pool_has_user(pools, outer->pool, team);
+}
+
 bool
 teams_add_prefix(struct file_set *s, const char *word, enum teams_use use)
 {
@@ -252,6 +323,9 @@ teams_add_prefix(struct file_set *s, const char *word, enum teams_use use)
     if (!pools || !pool_is_listed(pools, team) || server_request_check(own, "", NULL)) {
         file_set_fail(s,
                       "--%s %.99s: expected TEAM=PREFIX, with one of the teams and without blanks",
+                      uses[use].name, word);
+    } else if (owns_prefixes(s, team) && !prefix_is_of_team(s, pools, prefix, team)) {
+        file_set_fail(s, "--%s %.99s: this team's keys get no prefix, so start with one of its own",
                       uses[use].name, word);
     } else if (!prefix_is_listed(s, pools, prefix, stem)) {
         for (unsigned number = 2; pool_is_listed(pools, name); number++) {
