@@ -8,11 +8,15 @@ This process is on memcached's machine.  The application has one machine, and a 
 import concurrent.futures
 import contextlib
 import ctypes
+import fcntl
+import functools
 import os
 import shutil
+import signal
 import socket
 import subprocess
 import sys
+import termios
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -155,6 +159,23 @@ def large_value_passes_a_narrow_link(net, c):
     net.inside(APPLICATION, "ip route del " + SECOND)
 
 
+@contextlib.contextmanager
+def request_under_way(net, gateway):
+    """The gateway reads a request only after the block.  Its client must not hang."""
+    with connect(net, APPLICATION, FIRST) as conn:
+        gateway.send_signal(signal.SIGSTOP)
+        try:
+            os.waitid(os.P_PID, gateway.pid, os.WSTOPPED)
+            conn.send(b"version\r\n")
+            unacknowledged = functools.partial(fcntl.ioctl, conn.sock, termios.TIOCOUTQ, bytes(4))
+            assert wait_until(lambda: unacknowledged() == bytes(4))
+            yield
+        finally:
+            gateway.send_signal(signal.SIGCONT)
+        with contextlib.suppress(ConnectionError):
+            conn.line()
+
+
 def steps_run_as_printed(net, _):
     """This process stands in for systemd."""
     def shell(text):
@@ -173,6 +194,9 @@ def steps_run_as_printed(net, _):
                     gateways.append(gateway_start())
             elif line.startswith("conf="):
                 variables = line + "; "
+            elif line.startswith("nft") and gateways and gateways[-1].poll() is None:
+                with request_under_way(net, gateways[-1]):
+                    pages.shell(os.path.dirname(RULES), line)
             else:
                 pages.shell(os.path.dirname(RULES), variables + line)
             assert reads(net, STRANGER, FIRST, 11311) is None, "port 11311 is open after " + line
@@ -218,8 +242,8 @@ def steps_run_as_printed(net, _):
         tap.is_((found[-1][0], pages.shell(site.top, "nft list ruleset; ss -Hltn sport 11311")),
                 (gateways[-1].pid, ""), "no rule and no further port is left")
         found = shell(back)
-        tap.is_([one and one[1] for one in found[:-3]] + found[-3:],
-                [b"value"] * (len(found) - 3) + [(olds[-1].pid, None)] * 3,
+        tap.is_([one and one[1] for one in found[:-4]] + found[-4:],
+                [b"value"] * (len(found) - 4) + [(olds[-1].pid, None)] * 4,
                 "the way back serves it after each line, and ends at an empty memcached")
 
 

@@ -236,6 +236,23 @@ def busy_clients_must_reach_the_gateway():
         tap.is_(result[0], DONE, "a mended move ends well", result)
 
 
+def rare_client_that_stays_is_noticed():
+    """The old server has had a get each five seconds, and counts the next as long after the
+    move."""
+    with Cluster(1, tombstone_life="1h") as c, c.gateway() as gateway:
+        c.rest()
+        moved = os.path.join(gateway.dir, "moved")
+
+        def answer(line):
+            if line == b"stats\r\n":
+                is_due = os.path.exists(moved) and time.time() > os.path.getmtime(moved) + 5
+                return b"STAT uptime 500\r\nSTAT cmd_get %d\r\nEND\r\n" % (100 + is_due)
+            return {b"mg": b"EN\r\n", b"mn": b"MN\r\n"}.get(line[:2], b"END\r\n")
+
+        status, _, said = takeover(gateway, Fake(answer), "--move", "touch " + moved)
+        tap.ok(status != DONE and "still gets commands" in said, "the run fails", said)
+
+
 def clock_of_one_node_is_ahead():
     for ahead in range(3):
         with Machines(3, clocks={ahead: 3}) as c, Server(program=MEMCACHED) as old:
@@ -269,6 +286,6 @@ run([deletes_outlast_their_tombstones, notes_outlast_a_crash, lost_notes_refuse_
      missed_removals_of_redis_refuse_copies,
      lost_node_fails_the_run, deleted_copies_have_not_failed,
      small_cluster_fails_the_run, flush_during_the_copy, move_to_a_shared_gateway_must_be_quick,
-     busy_clients_must_reach_the_gateway, clock_of_one_node_is_ahead,
-     tenant_takes_over_beside_others],
+     busy_clients_must_reach_the_gateway, rare_client_that_stays_is_noticed,
+     clock_of_one_node_is_ahead, tenant_takes_over_beside_others],
     sys.argv[1:])

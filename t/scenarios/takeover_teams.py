@@ -92,7 +92,7 @@ def keys_keep_their_options_and_their_team():
         file.write_text(file.read_text().replace("default reserve", "default near=1s reserve"))
         for word in "blog=app.blog.", "shop=app.", "php=memc.sess.key.", "php":
             tap.is_(site.init("--team " + word)[0], 0, word)
-        pools = {words[0]: words for words in map(str.split, file.read_text().splitlines()) if words}
+        pools = {line.partition(" ")[0]: line.split() for line in file.read_text().splitlines()}
         tap.is_([pools[name][-1] for name in ("default.sessions", "default.sessions2")],
                 ["users=blog,default", "users=php,default"], "sessions go to the closest team")
         tap.ok("near=1s" in pools["shop"], "a team's pool has the options of default", pools)

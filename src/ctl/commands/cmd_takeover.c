@@ -187,7 +187,8 @@ move_undo(struct takeover *t, struct err_detail *d)
     return e ? e
              : err_set(d, ERR_DENIED,
                        "%s still gets commands after the move, so clients may use two caches; "
-                       "nothing was copied; mend the command of --move, and add --resume",
+                       "nothing was copied; mend the command of --move, and add --resume; or "
+                       "restart memcached empty, and reverse that command",
                        t->run.from.address);
 }
 

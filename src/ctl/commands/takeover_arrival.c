@@ -29,6 +29,7 @@ traffic_ask(struct text_client *l, struct takeover_traffic *ret, struct err_deta
         .pid = stat_query_number(rows, "pid"),
         .commands = stat_query_number(rows, "cmd_get") + copy_run_writes(rows),
         .connections = stat_query_number(rows, "total_connections"),
+        .uptime = stat_query_number(rows, "uptime"),
     };
     buf_free(&list);
     return e;
@@ -167,6 +168,15 @@ absence_report(const struct takeover_arrival *a, const struct probes *probes, st
         a->sockets->used.count > 0 ? ", such as from " : "", a->sockets->used_by, WAIT_SECONDS);
 }
 
+/* Returns how long to watch for clients that connect for each request, and are in no list. */
+static usec_t
+pause_of(const struct takeover_traffic *old)
+{
+    uint64_t seconds = old->commands > 0 ? 2 * old->uptime / old->commands : 0;
+
+    return (usec_t)(seconds < WAIT_SECONDS ? seconds : WAIT_SECONDS) * USEC_PER_SEC;
+}
+
 err_t
 takeover_arrival_await(struct takeover_arrival *a, struct err_detail *d)
 {
@@ -175,7 +185,7 @@ takeover_arrival_await(struct takeover_arrival *a, struct err_detail *d)
     struct probes probes = probes_run(a);
     bool had_clients = a->sockets->used.count > 0 || probes.silent != NULL;
     bool needs_commands = a->was_busy || (had_clients && probes.moved == 0);
-    usec_t end = clock_now() + WAIT_SECONDS * USEC_PER_SEC;
+    usec_t end = clock_now() + (needs_commands ? WAIT_SECONDS * USEC_PER_SEC : pause_of(&old));
 
     a->has_probed = probes.moved > 0;
     a->is_blocked = probes.moved == 0 && probes.silent != NULL;
@@ -183,13 +193,13 @@ takeover_arrival_await(struct takeover_arrival *a, struct err_detail *d)
     if (!e && probes.moved > 0 && (probes.silent || probes.unmoved)) {
         return absence_report(a, &probes, d);
     }
-    while (!e && needs_commands && !a->has_arrived) {
+    while (!e && (needs_commands || probes.moved == 0) && !a->has_arrived) {
         e = traffic_ask(a->old, &later, d);
         if (e || later.commands != old.commands) {
             return e;
         }
-        if (clock_now() > end) {
-            return absence_report(a, &probes, d);
+        if (clock_now() >= end) {
+            return needs_commands ? absence_report(a, &probes, d) : ERR_OK;
         }
         copy_pace_sleep(POLL_PERIOD);
         e = gateway_poll(a, &probes, d);

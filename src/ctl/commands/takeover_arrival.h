@@ -11,7 +11,7 @@
 
 /* A server's statistics. */
 struct takeover_traffic {
-    uint64_t pid, commands, connections;
+    uint64_t pid, commands, connections, uptime;
 };
 
 struct takeover_arrival {

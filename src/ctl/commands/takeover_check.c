@@ -201,7 +201,8 @@ takeover_check_gateway(struct subcommand_call *c, struct text_client *old, struc
                takeover_sockets_is_local(&c->link)) {
         e = err_set(d, ERR_DENIED,
                     "%s listens on all addresses, so other machines could read what the old server "
-                    "keeps to this one; give it \"listen = 127.0.0.1\"",
+                    "keeps to this one; give it \"listen = 127.0.0.1\", or all of the old server's "
+                    "addresses",
                     c->link.address);
     }
     buf_free(&rows);
@@ -225,7 +226,7 @@ takeover_check_target(struct subcommand_call *c, struct takeover_mark *m, struct
     if (!e && !resumes && m->stage >= TAKEOVER_BEGUN) {
         return err_set(d, ERR_DENIED,
                        "a takeover of %.100s has begun before; --resume continues it; after a way "
-                       "back, first run: magpiectl -s %.60s flush",
+                       "back, first end all sessions with: magpiectl -s %.60s flush",
                        m->server, c->link.address);
     }
     if (!e && !c->move && m->stage != TAKEOVER_MOVED && (c->given & SUBCOMMAND_CHECK) == 0) {
