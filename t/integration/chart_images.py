@@ -59,14 +59,14 @@ def each_release_starts_with_the_settings_that_it_has():
 
 
 def region_starts_with_a_server_that_lacks_region_flush():
-    pod = pod_of(render(f"{VALUES},{REGION}"))
+    pod = pod_of(render(f"{VALUES},{REGION},regionFlush=true"))
     pod["containers"][0]["env"] = [row for row in pod["containers"][0]["env"]
                                    if row["name"] != "MAGPIE_POOLS_FILE"]
     for magpied, knows in (releases.magpied(releases.RELEASES["0.5.0"]), False), (PROGRAM, True):
         with tempfile.TemporaryDirectory(prefix="magpie-t-") as top, \
                 start(pod, magpied, top) as node:
             said = node.once(LOGIN + b"stats settings all\r\n").decode()
-            tap.is_(("STAT region eu\r" in said, "STAT region_flush no\r" in said,
+            tap.is_(("STAT region eu\r" in said, "STAT region_flush yes\r" in said,
                      "ignoring MAGPIE_REGION_FLUSH" in node.stderr()), (True, knows, not knows),
                     "this build" if knows else "0.5.0", node.stderr())
 
