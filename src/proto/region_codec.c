@@ -11,7 +11,7 @@
 
 #define LINE_BYTES     1024u
 #define STATUS_NUMBERS 10u
-#define STATUS_TAIL    4u /* numbers since release 0.6.0 */
+#define STATUS_TAIL    5u /* numbers since release 0.6.0 */
 #define RECORD_NUMBERS 7u
 #define REPORT_NUMBERS (REGION_CODEC_REPORT - 2) /* bytes; the flags and `unsent` follow */
 
@@ -114,8 +114,9 @@ bool
 region_codec_write_status(struct buf *out, const struct region_status *s)
 {
     const uint64_t number[STATUS_NUMBERS + STATUS_TAIL] = {
-        s->clock, s->names,   s->pools,        s->gap,  s->lost_until, s->mark,    s->hold,
-        s->sent,  s->checked, s->knows_sender, s->wall, s->dropped,    s->cluster, s->is_rival
+        s->clock, s->names,   s->pools,   s->gap,      s->lost_until,
+        s->mark,  s->hold,    s->sent,    s->checked,  s->knows_sender,
+        s->wall,  s->dropped, s->cluster, s->is_rival, s->notices
     };
     unsigned count = STATUS_NUMBERS + (s->wall != 0 ? STATUS_TAIL : 0);
     bool ok = buf_printf(out, "RG %s", s->name[0] != '\0' ? s->name : "-");
@@ -190,7 +191,8 @@ status_read(struct slice words, struct region_status *ret)
                                    .wall = tail[0],
                                    .dropped = tail[1],
                                    .cluster = (uint32_t)tail[2],
-                                   .is_rival = tail[3] != 0 };
+                                   .is_rival = tail[3] != 0,
+                                   .notices = (uint8_t)tail[4] };
     memcpy(ret->name, name.ptr, slice_is(name, "-") ? 0 : name.len);
     return REGION_REPLY_STATUS;
 }
@@ -256,6 +258,9 @@ region_codec_read_report(struct slice in, struct region_report *ret)
 
     for (unsigned i = 0; i < REGIONS_MAX; i++) {
         versions |= ret->tail.dropped[i];
+    }
+    for (unsigned i = 0; i < REGION_NOTICES; i++) {
+        versions |= ret->tail.notice[i];
     }
     return versions <= RECORD_VERSION_MAX;
 }

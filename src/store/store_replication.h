@@ -422,7 +422,8 @@ enum store_region_fact {
     STORE_REGION_WAITING,
     STORE_REGION_BORN,
     STORE_REGION_TAG, /* the first of REGIONS_MAX */
-    STORE_REGION_FACTS = STORE_REGION_TAG + REGIONS_MAX
+    STORE_REGION_NOTICE = STORE_REGION_TAG + REGIONS_MAX, /* the first of REGION_NOTICES */
+    STORE_REGION_FACTS = STORE_REGION_NOTICE + REGION_NOTICES
 };
 uint64_t store_region_fact(const struct store *s, enum store_region_fact fact);
 /* Returns the note for the log. */
@@ -442,6 +443,9 @@ bool store_has_flushed(const struct store *s, struct slice key, uint64_t version
  * is older than that, or than flushes_from. */
 enum store_merged store_judge_absent(struct store *s, const struct store_record *r,
                                      uint64_t flushes_from);
+/* True if so many keys were removed since another region's new record was written that a verdict of
+ * PURGED is often wrong. */
+bool store_removals_are_crowded(struct store *s, const struct store_record *r);
 
 /* -- a node that was alone joins a cluster: lone_life.c; any thread, unless noted -------------- */
 

@@ -31,13 +31,23 @@ struct region_waiting {
     uint8_t sole; /* for a delete that no other node may have queued */
 };
 
+/* Events in a region that have cost keys: node/core/region_notices.h. */
+enum region_notice {
+    REGION_NOTICE_FLUSHED, /* a flush that stayed here has kept another region's value out */
+    REGION_NOTICE_EMPTY,   /* it has started without its data, */
+    REGION_NOTICE_CUT,     /* ... and could not reach another region then */
+    REGION_NOTICE_CROWDED, /* it has had too many removals to tell them from another's new keys */
+    REGION_NOTICES,
+};
+
 /* What members tell each other since release 0.6.0. node/region/region_backlog.h has the rules. */
 struct region_report_tail {
     uint64_t deleted_until; /* no client of this region has deleted later; also without digest */
     uint64_t born;          /* since then, some member has always known this region's state */
-    uint64_t dropped[REGIONS_MAX]; /* that region may never get some deletes up to here */
-    uint32_t cluster[REGIONS_MAX]; /* the identity of the cluster that its link reaches, or 0 */
-    uint16_t tag[REGIONS_MAX];     /* of the names, so that members with other lists agree */
+    uint64_t notice[REGION_NOTICES]; /* when each has last happened */
+    uint64_t dropped[REGIONS_MAX];   /* that region may never get some deletes up to here */
+    uint32_t cluster[REGIONS_MAX];   /* the identity of the cluster that its link reaches, or 0 */
+    uint16_t tag[REGIONS_MAX];       /* of the names, so that members with other lists agree */
     struct region_waiting waiting;
 };
 
@@ -73,6 +83,7 @@ struct region_status {
     uint64_t dropped; /* as in a report, for the sender */
     uint32_t cluster; /* its identity; 0: unknown */
     bool is_rival;    /* it sends its changes to another cluster with the sender's name */
+    uint8_t notices;  /* a bit for each enum region_notice that it shows */
 };
 
 /* From worst to best. */

@@ -11,6 +11,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -24,7 +25,7 @@ from certs import Authority  # noqa: E402
 from changes import set_all, succeed  # noqa: E402
 from cluster import CTL, Cluster, Node, free_ports, poll  # noqa: E402
 from machines import Machines, records, write  # noqa: E402
-from regions import POOLS, Regions  # noqa: E402
+from regions import POOLS, Regions, rows_of  # noqa: E402
 from server import PROGRAM  # noqa: E402
 from verdicts import HTTP, check, repeating, shows, status  # noqa: E402
 from web import ask  # noqa: E402
@@ -658,6 +659,39 @@ def flushed_region():
         shows(r["us"].node(0), gone="region_flushed")
 
 
+def region_that_loses_its_data():
+    with Regions("eu", "us", **NAMED) as r:
+        for name, is_cut in ("region_started_empty", False), ("region_lost_changes", True):
+            r["us"].kill(0)
+            shows(r["eu"].node(0), "region_unreachable")
+            assert poll(lambda: time.time() - int(
+                rows_of(r["eu"].node(0))["us:synced_until"]) / 1000 > 5)
+            if is_cut:
+                r.cut("eu", "us")
+            r["us"].restart(0)
+            if is_cut:
+                assert poll(lambda: r.states("us", "eu") == {("unreachable", "no answer for 5 s")})
+                r.heal()
+            tap.ok(r.sync(), "it is in sync again")
+            for region in r.names:
+                shows(r[region].node(0), name)
+
+
+def region_that_removes_too_many_keys_during_a_cut():
+    pools = "pages prefix=page: level=one regions=writes\n"
+    with Regions("eu", "us", pools=pools, memory_limit="8m", **NAMED) as r:
+        r.cut("eu", "us")
+        write(r["eu"].node(0), records(b"page:eu", 2000, b"v"))
+        with r["us"].conn() as c:
+            for at in range(0, 400000, 2000):
+                c.send(b"".join(b"set page:%d 0 0 100 noreply\r\n%100d\r\n" % (n, n)
+                                for n in range(at, at + 2000)))
+                c.ask(b"mn\r\n")
+        r.heal()
+        for region in r.names:
+            shows(r[region].node(0), "region_crowded")
+
+
 def region_that_sends_nothing():
     """One of its nodes lacks the setting, which only that region can see."""
     with Regions("eu", "us", weight=1000, **NAMED) as r:
@@ -689,7 +723,8 @@ if __name__ == "__main__":
                      rotation, early_start, small_witness, reserves_that_cannot_grow, overload,
                      stampede, other_regions, regions_half_set_up, long_comparison, flushed_region,
                      region_that_sends_nothing, second_cluster_and_flushes, removed_files,
-                     missing_seeds],
+                     missing_seeds, region_that_loses_its_data,
+                     region_that_removes_too_many_keys_during_a_cut],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")

@@ -204,6 +204,9 @@ def region_that_starts_empty_during_a_cut_has_lost_its_deletes():
             is_in_sync(r, "after it")
             tap.is_((count(r["eu"], ROWS[:200]), count(r["eu"], ROWS[200:])),
                     (0 if is_used else 200, 800), f"eu drops what us has filled; used: {is_used}")
+            for name in r.names:
+                tap.ok(poll(lambda: "region_lost_changes" in findings(r[name])),
+                       name + " warns that logouts are lost")
 
 
 def region_that_is_added_again_costs_no_row():
@@ -335,6 +338,8 @@ def sessions_outlast_expiries(pool):
         for name in r.names:
             tap.between(count(r[name], sessions), 8900, 9000, name + " has the new sessions")
             tap.is_(count(r[name], SESSIONS[:100]), 0, "and none that has ended")
+        if "regions=writes" not in pool:
+            tap.ok("region_crowded" not in findings(r["eu"]), "nothing warns of a loss")
 
 
 def flush_stays_at_home_where_a_region_says_so():
@@ -359,6 +364,27 @@ def flush_stays_at_home_where_a_region_says_so():
             r["us"].kill(0)
             is_in_sync(r, "after a comparison")
             tap.is_(count(r["eu"], SESSIONS), 889, "which does not bring the flush either")
+
+
+def warning_of_a_flush_outlasts_restarts():
+    for has_files in False, True:
+        with Regions("eu", "us", nodes=2, region_flush="no", data_dirs=has_files) as r:
+            write(r["eu"], SESSIONS, b"x")
+            is_in_sync(r, "before the flush")
+            r["us"].node(0).once(b"flush_all\r\n")
+            tap.ok(poll(lambda: all("local flush" in (reason or "")
+                                    for _, reason in r.states("us", "eu"))), "each node warns")
+            r.cut("eu", "us")  # so that no comparison finds the lack again
+            for index in range(2):
+                r["us"].rest()
+                r["us"].leave(index)
+                if not has_files:
+                    r["us"].restart(index)
+                    r["us"].agree()
+            for index in range(2 * has_files):
+                r["us"].restart(index)
+            tap.ok(poll(lambda: "region_flushed" in findings(r["us"])),
+                   "after a stop of all nodes" if has_files else "after a rolling restart")
 
 
 def repeat_spares_the_deleting_region():
@@ -460,5 +486,6 @@ if __name__ == "__main__":
              region_that_starts_empty_during_a_cut_has_lost_its_deletes,
              expiries_in_a_cache_that_travels_end_no_session,
              expiries_in_a_local_pool_end_no_session, flush_stays_at_home_where_a_region_says_so,
+             warning_of_a_flush_outlasts_restarts,
              repeat_spares_the_deleting_region, regions_recover_when_a_clock_is_right_again,
              second_cluster_of_a_name_is_refused, link_leaves_a_gateway_without_nodes])

@@ -8,6 +8,7 @@
  */
 #include "base/num.h"
 #include "node/command/exec_impl.h"
+#include "node/core/region_notices.h"
 #include "node/core/regions.h"
 #include "proto/region_codec.h"
 #include "settings/region_list.h"
@@ -109,6 +110,21 @@ absence_judge(const struct worker *w, const struct store_record *r)
     return store_judge_absent(w->node->store, r, atomic_load(&w->node->regions->unlisted_until));
 }
 
+static void
+notice_raise(const struct worker *w, enum region_notice notice)
+{
+    region_notices_raise(w->node, notice, store_version_at(w->node->store, w->now));
+}
+
+/* The other region is about to drop that record. */
+static void
+purge_review(const struct worker *w, const struct store_record *r)
+{
+    if (store_removals_are_crowded(w->node->store, r)) {
+        notice_raise(w, REGION_NOTICE_CROWDED);
+    }
+}
+
 /* A region asks this if it has missed deletes, or has release 0.5.0. A refill can hide a delete, so
  * any later record or removal counts. */
 static enum reply_code
@@ -149,7 +165,9 @@ judge_writes(struct worker *w, const struct command *c, struct reply *r)
                           worker_level_of(w, c->key) == WRITE_LEVEL_ONE;
 
         if (verdict == STORE_REFUSED) {
-            atomic_store(&w->node->regions->declined_at, w->now);
+            notice_raise(w, REGION_NOTICE_FLUSHED);
+        } else if (verdict == STORE_PURGED) {
+            purge_review(w, &theirs);
         }
         r->code = verdict == STORE_PURGED                   ? RPL_EXISTS
                   : verdict == STORE_MISSING && !lacks_room ? RPL_NOT_FOUND
@@ -387,6 +405,7 @@ exec_region_store(struct exec_ctx *x, const struct command *c, struct item **ite
                                              .stamp = c->initial },
                       c->key);
     } else if (end == STORE_PURGED || end == STORE_REFUSED) {
+        purge_review(w, &record);
         r->code = values_erase(x, c->key, record.version + (record.touches != 0));
     }
 }

@@ -1,4 +1,5 @@
 #include "node/core/regions.h"
+#include "node/core/region_notices.h"
 #include "node/core/worker.h"
 #include "proto/region_codec.h"
 #include "settings/region_list.h"
@@ -196,6 +197,9 @@ regions_write_report(struct node *n, char *out)
     r->report.tail.deleted_until = r->report.digest != 0 || !region_list_is_set(n->settings)
                                        ? store_region_fact(n->store, STORE_REGION_DELETED)
                                        : 0;
+    for (enum region_notice i = 0; i < REGION_NOTICES; i++) {
+        r->report.tail.notice[i] = region_notices_last(n, i);
+    }
     region_codec_write_report(&r->report, out);
     region_codec_write_tail(&r->report.tail, out + REGION_CODEC_REPORT);
     r->closed_reports = r->report.is_closed ? r->closed_reports + 1 : 0;
@@ -213,6 +217,9 @@ regions_take_report(struct node *n, node_id from, struct slice bytes)
 
     store_lower_region_since(n->store, has_report ? report.since : 0);
     (void)store_raise_region_fact(n->store, STORE_REGION_DELETED, deleted_until);
+    for (enum region_notice i = 0; has_report && i < REGION_NOTICES; i++) {
+        region_notices_raise(n, i, report.tail.notice[i]);
+    }
     has_report = has_report && report.digest != 0;
     spin_lock(&r->lock);
     struct regions_member *m = (struct regions_member *)(void *)r->members.ptr;
@@ -252,6 +259,7 @@ regions_status(struct node *n, struct slice sender, const uint64_t *cluster, use
     }
     spin_unlock(&r->lock);
     status.clock = store_version_at(n->store, now);
+    status.notices = (uint8_t)region_notices_shown(n, status.clock);
     status.wall = status.wall != 0 ? store_version_of_time(store_wall(n->store, now)) : 0;
     return status;
 }

@@ -48,6 +48,7 @@ struct regions_row {
     uint64_t dropped;       /* likewise: the highest */
     uint32_t cluster;       /* the identity of the cluster that the link has last reached, or 0 */
     bool has_rival;         /* another cluster keeps asking under that region's name */
+    uint8_t notices;        /* as in its status */
 };
 
 /* Zeroed: the node has no regions. */
@@ -63,7 +64,6 @@ struct regions {
 
     _Atomic uint64_t check_until;    /* see node/region/region_marks.h */
     _Atomic uint64_t unlisted_until; /* no other region has listed this one then */
-    _Atomic usec_t declined_at;      /* a flush that stayed here last kept a value out; 0: never */
     _Atomic uint64_t view_seen;      /* the agent uses no earlier view; 0: there is no agent */
     _Atomic unsigned hidden_scopes; /* as inbox.lost: regions_check_scope() has met such prefixes */
     _Atomic bool has_ignored;       /* a delete has come for a pool that does not travel here */
@@ -111,15 +111,6 @@ struct region_status regions_status(struct node *n, struct slice sender, const u
 unsigned regions_rows(struct node *n, struct regions_row ret[REGIONS_MAX]);
 /* True when the marks and the facts are to be logged. The maintenance thread. */
 bool regions_marks_are_due(struct node *n, usec_t now);
-
-/* True if a flush that stayed in this region has lately kept a value out. Any thread. */
-static inline bool
-regions_flush_is_shown(const struct regions *r, usec_t now)
-{
-    usec_t at = atomic_load(&r->declined_at);
-
-    return at != 0 && now - at < 3600 * USEC_PER_SEC;
-}
 
 /* Returns the bits of inbox.lost for an entry. */
 static inline unsigned

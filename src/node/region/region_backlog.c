@@ -1,5 +1,6 @@
 #include "node/region/region_backlog.h"
 #include "base/num.h"
+#include "node/core/region_notices.h"
 #include "store/store_replication.h"
 
 #define SAVE_EVERY (250 * USEC_PER_MSEC)
@@ -142,6 +143,15 @@ region_knew_predecessor(const struct region_input *in, const struct region_statu
     return s->mark != 0 && s->mark < in->backlog->born && (s->checked != 0 || in->count == 2);
 }
 
+/* True if that cluster was out of sync for a while before this one began. It may have been down, or
+ * cut off while it took changes. */
+static bool
+predecessor_was_away(const struct region_input *in, const struct region_status *s)
+{
+    return s->checked != 0 && s->mark != 0 &&
+           region_version_after(s->mark, APART_MIN) < in->backlog->born;
+}
+
 static void
 predecessor_judge(const struct region_input *in, unsigned i)
 {
@@ -150,6 +160,9 @@ predecessor_judge(const struct region_input *in, unsigned i)
     if (l->status_at != 0) {
         if (l->apart_until - l->apart_from > APART_MIN && region_knew_predecessor(in, &l->status)) {
             region_backlog_drop(in, 1u << i);
+            region_notices_raise(in->node, REGION_NOTICE_CUT, in->clock);
+        } else if (in->backlog->restored_at == 0 && predecessor_was_away(in, &l->status)) {
+            region_notices_raise(in->node, REGION_NOTICE_EMPTY, in->backlog->born);
         }
         l->apart_from = l->apart_until = 0;
     } else if (l->cluster == 0 && in->backlog->restored_at == 0 && in->backlog->born != 0) {

@@ -1,5 +1,6 @@
 #include "node/region/region_link.h"
 #include "base/num.h"
+#include "node/core/region_notices.h"
 #include "proto/region_codec.h"
 #include "store/store_replication.h"
 
@@ -137,7 +138,7 @@ job_options(const struct region_link *l, const struct region_job *j, struct slic
 static bool
 link_hands_over(const struct region_link *l)
 {
-    return l->context->hands_over && !l->keeps_deletes && !region_link_is_own(l) &&
+    return l->context->hands_over && !l->handover_failed && !region_link_is_own(l) &&
            region_link_is_away(l) && !l->is_skewed &&
            l->side[REGION_HERE].conn.state == REGION_CONN_OPEN;
 }
@@ -216,7 +217,7 @@ job_take_error(struct region_link *l, struct region_job *j, struct slice line)
 {
     enum region_step step = j->entry.step;
 
-    l->keeps_deletes |= j->is_handed;
+    l->handover_failed |= j->is_handed;
     if (step == REGION_STEP_WALK) {
         walk_give_up(l, j);
         /* Each of the next ones would take seconds to fail, and hold up the repeated deletes. */
@@ -276,7 +277,7 @@ job_take_reply(struct region_link *l, struct region_job *j, enum region_reply_ki
     } else if (kind == REGION_REPLY_ABSENT && judges && j->kind == REGION_JOB_LISTED) {
         job_continue(l, j, REGION_STEP_READ);
     } else if (kind == REGION_REPLY_ABSENT && j->entry.step == REGION_STEP_PREFIX) {
-        atomic_store(&l->context->node->regions->declined_at, l->context->now);
+        region_notices_raise(l->context->node, REGION_NOTICE_FLUSHED, l->context->clock);
         job_end(l, j); /* that region has kept its sessions */
     } else if (kind == REGION_REPLY_OUTDATED && judges) {
         job_continue(l, j, REGION_STEP_DROP);

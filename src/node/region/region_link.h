@@ -70,7 +70,7 @@ struct region_link {
     usec_t walk_at; /* a deletion by prefix has failed, so comparisons replace them until then */
     bool is_full;   /* it drops changes until it has sent all earlier ones */
     bool has_lost;  /* the agent is to declare a gap, and clears it */
-    bool keeps_deletes; /* no other node has taken them over */
+    bool handover_failed; /* no other node has taken the deletes over */
     /* As region_backlog.h says. The first two are stamps of deletes that were queued. */
     uint64_t deletes_until, sole_until, dropped, reached;
     uint64_t sent_bytes, received_bytes;

@@ -1,6 +1,7 @@
 #include "node/region/region_rows.h"
 #include "base/num.h"
 #include "cluster/view.h"
+#include "node/core/region_notices.h"
 #include "store/store_replication.h"
 
 #include <stdio.h>
@@ -67,6 +68,7 @@ region_rows_make(const struct region_marks *m, const struct region_input *in, un
                  const struct region_compare *c)
 {
     const struct region_link *l = &in->link[link];
+    unsigned notices = region_notices_shown(in->node, in->clock);
     struct regions_row row = { .synced_until = m->synced_until[link],
                                .received_until = l->received_until,
                                .queued = region_link_queued(l),
@@ -78,6 +80,7 @@ region_rows_make(const struct region_marks *m, const struct region_input *in, un
                                .checked = m->all.checked[link],
                                .dropped = l->dropped,
                                .cluster = l->cluster,
+                               .notices = link != 0 ? l->status.notices : (uint8_t)notices,
                                .has_rival =
                                    l->rival_since != 0 && in->now - l->rival_since > RIVAL_SHOWN };
 
@@ -86,7 +89,7 @@ region_rows_make(const struct region_marks *m, const struct region_input *in, un
     if (row.has_rival && row.reason[0] == '\0') {
         (void)row_say(&row, row.state, "a second cluster with that name is refused");
     }
-    if (regions_flush_is_shown(in->node->regions, in->now) && row.reason[0] == '\0') {
+    if ((notices >> REGION_NOTICE_FLUSHED & 1) && row.reason[0] == '\0') {
         (void)row_say(&row, row.state, "but its older values miss here, because of a local flush");
     }
     if (row.state == REGION_COMPARING && m->debt == REGION_OWES_NOTHING) {

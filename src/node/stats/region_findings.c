@@ -41,6 +41,20 @@ row_check(struct finding_list *l, const struct regions_row *row, usec_t clock)
     }
 }
 
+/* These have cost keys in all regions. */
+static void
+notices_check(struct finding_list *l, const struct regions_row *row)
+{
+    if (row->notices >> REGION_NOTICE_CUT & 1) {
+        finding_list_add(l, FINDING_region_lost_changes, 0, "%s", row->name);
+    } else if (row->notices >> REGION_NOTICE_EMPTY & 1) {
+        finding_list_add(l, FINDING_region_started_empty, 0, "%s", row->name);
+    }
+    if (row->notices >> REGION_NOTICE_CROWDED & 1) {
+        finding_list_add(l, FINDING_region_crowded, 0, "%s", row->name);
+    }
+}
+
 /* True if a flush elsewhere ends this region's sessions, and no operator has asked for that. */
 static bool
 sessions_follow_flushes(const struct node *n)
@@ -67,8 +81,11 @@ region_findings_add(struct finding_list *l, const struct worker *w)
     for (unsigned i = 1; i < count; i++) {
         row_check(l, &row[i], store_time_of(store_version_at(n->store, w->now)));
     }
+    for (unsigned i = 0; i < count; i++) {
+        notices_check(l, &row[i]);
+    }
     finding_list_add_if(l, FINDING_region_flushed,
-                        is_set && regions_flush_is_shown(n->regions, w->now));
+                        count > 0 && (row[0].notices >> REGION_NOTICE_FLUSHED & 1));
     finding_list_add_if(l, FINDING_regions_unset,
                         travels && !is_set && settings_holds_keys(n->settings));
     finding_list_add_if(l, FINDING_foreign_flushes, count > 1 && sessions_follow_flushes(n));

@@ -30,7 +30,7 @@ stats_regions_rows(struct node *n, struct regions_row *ret)
     for (unsigned i = 0; i < list.count; i++) {
         ret[i] = (struct regions_row){ .state = REGION_UNKNOWN, .reason = "not contacted yet" };
         memcpy(ret[i].name, list.entry[i].name, sizeof ret[i].name);
-        for (unsigned k = 1; k < count; k++) {
+        for (unsigned k = 0; k < count; k++) {
             if (strcmp(known[k].name, ret[i].name) == 0) {
                 ret[i] = known[k];
             }

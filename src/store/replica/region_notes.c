@@ -233,6 +233,18 @@ store_note_for_regions(struct store_ctx *c, const struct store_record *tombstone
     region_notes_add(c->store, &note, c->wall);
 }
 
+/* A record from before as_of has been here, so the key is lost in this region in any case. */
+bool
+store_removals_are_crowded(struct store *s, const struct store_record *r)
+{
+    struct removals *table = s->regions.table;
+    uint64_t hash = store_hash(r->key);
+
+    return table != NULL && r->version > r->as_of &&
+           removals_find(table, r->key, hash).exact.version < r->version &&
+           removals_are_crowded(table, hash, r->version);
+}
+
 void
 store_note_unsorted(struct store *s, uint64_t version)
 {

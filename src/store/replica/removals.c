@@ -15,6 +15,7 @@
 
 #define EXACT          32u
 #define FILTER_FULL    1100u        /* set bits: 256 keys, and 0.5 % of other keys match */
+#define FILTER_CROWDED 1500u        /* only a merged filter has so many */
 #define BUCKET_MEMORY  (128u << 10) /* bytes of the store for one bucket */
 #define FLOORS_AT_ONCE 256u
 #define WORD_OLD       (UINT64_C(120000) << 20) /* two minutes of versions */
@@ -493,6 +494,34 @@ removals_find(struct removals *r, struct slice key, uint64_t hash)
     }
     spin_unlock(&b->lock);
     return m;
+}
+
+static unsigned
+words_count_bits(const uint64_t *words)
+{
+    unsigned bits = 0;
+
+    for (unsigned i = 0; i < FILTER_WORDS; i++) {
+        bits += (unsigned)__builtin_popcountll(words[i]);
+    }
+    return bits;
+}
+
+bool
+removals_are_crowded(struct removals *r, uint64_t hash, uint64_t version)
+{
+    struct removals_bucket *b = bucket_of(r, hash);
+    bool is_crowded = false;
+
+    (void)bucket_enter(r, b);
+    for (enum filter_set set = SET_OWN; set <= SET_LEARNED; set++) {
+        for (unsigned i = FILTER_MERGED; i < FILTERS; i++) {
+            is_crowded |= b->filter[set][i].until > version &&
+                          words_count_bits(filter_words(r, b, set, i)) > FILTER_CROWDED;
+        }
+    }
+    spin_unlock(&b->lock);
+    return is_crowded;
 }
 
 uint64_t

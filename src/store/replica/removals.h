@@ -79,6 +79,8 @@ void removals_clear(struct removals *r);
 /* Takes a note; ignores one that is malformed.  now is the current version. */
 void removals_add(struct removals *r, const struct removal_note *note, uint64_t now);
 struct removals_match removals_find(struct removals *r, struct slice key, uint64_t hash);
+/* True if over 1 % of the keys in that hash's bucket are in doubt at that version by chance. */
+bool removals_are_crowded(struct removals *r, uint64_t hash, uint64_t version);
 /* Returns a version that is not below any removal of a key in that part. */
 uint64_t removals_newest(const struct removals *r, unsigned part);
 /* See store_read_removals(). */

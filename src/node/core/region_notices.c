@@ -1,0 +1,41 @@
+#include "node/core/region_notices.h"
+#include "node/core/regions.h"
+#include "store/store_replication.h"
+
+#define SHOWN_FOR (3600 * USEC_PER_SEC)
+
+_Static_assert(STORE_REGION_FACTS - STORE_REGION_NOTICE == REGION_NOTICES, "each has a fact");
+
+static bool
+notice_is_shown(uint64_t version, uint64_t clock)
+{
+    return version != 0 && store_time_of(clock) - store_time_of(version) < SHOWN_FOR;
+}
+
+uint64_t
+region_notices_last(const struct node *n, enum region_notice notice)
+{
+    return store_region_fact(n->store, STORE_REGION_NOTICE + notice);
+}
+
+void
+region_notices_raise(const struct node *n, enum region_notice notice, uint64_t version)
+{
+    bool is_new = version != 0 && !notice_is_shown(region_notices_last(n, notice), version);
+
+    (void)store_raise_region_fact(n->store, STORE_REGION_NOTICE + notice, version);
+    if (is_new) {
+        n->regions->facts.log_at = 0;
+    }
+}
+
+unsigned
+region_notices_shown(const struct node *n, uint64_t clock)
+{
+    unsigned shown = 0;
+
+    for (enum region_notice notice = 0; notice < REGION_NOTICES; notice++) {
+        shown |= (unsigned)notice_is_shown(region_notices_last(n, notice), clock) << notice;
+    }
+    return shown;
+}

@@ -1,0 +1,19 @@
+/*
+ * region_notices.h - remembers for an hour that keys were lost between regions.
+ *
+ * The regions are in sync again after such an event, so no state tells of it. Each notice is a fact
+ * in the node's files, and members pass it on in their reports. So it outlasts any restart that the
+ * keys outlast. Other regions read it in the status.
+ *
+ * Any thread. Tested in t/scenarios/regions_apart.py and t/integration/findings.py.
+ */
+#pragma once
+#include "node/core/node.h"
+#include "types/region.h"
+
+/* Notes that the event has happened in this region at that version; 0 has no effect. */
+void region_notices_raise(const struct node *n, enum region_notice notice, uint64_t version);
+/* Returns the version of the last such event, or 0. */
+uint64_t region_notices_last(const struct node *n, enum region_notice notice);
+/* Returns a bit for each notice that is still to be shown at that version. */
+unsigned region_notices_shown(const struct node *n, uint64_t clock);
