@@ -140,6 +140,30 @@ def move_that_leaves_clients_out_fails(net, c):
             tap.is_(reads(net, APPLICATION, SECOND), (old.pid, b"value"), "that undoes the move")
 
 
+def move_that_does_nothing_fails_without_a_connected_client(net, c):
+    hosts = "127.0.0.1," + SECOND
+    with servers(c, hosts, hosts) as (gateway, old):
+        status, _, said = takeover(gateway, old, "--move", "true")
+        tap.ok(status == SPLIT and SECOND + ":11211 still leads to the old server" in said,
+               "the address is named", said)
+        tap.is_(takeover(gateway, old, "--resume", "--move", MOVE)[0], DONE, "a real move ends well")
+        tap.is_(reads(net, APPLICATION, SECOND), (gateway.pid, b"value"), "and moves the client")
+
+
+def rules_that_are_lost_fail_the_run(net, c):
+    with servers(c) as (gateway, old), concurrent.futures.ThreadPoolExecutor(1) as thread:
+        write(old, records(b"other", 400, bytes(10000)))
+        run = thread.submit(takeover, gateway, old, "--rate", "1m", "--move", MOVE)
+        assert wait_until(lambda: c.stat("curr_items") > 10)
+        nft("flush ruleset")
+        for when, (status, _, said) in (("during the copy", run.result()),
+                                        ("before --resume", takeover(gateway, old, "--resume"))):
+            tap.ok(status == SPLIT and "leads to the old server again" in said, when, said)
+        subprocess.run(MOVE.split(), check=True)
+        tap.is_(takeover(gateway, old, "--resume")[0], DONE, "its advice ends the takeover")
+        tap.is_(reads(net, APPLICATION, FIRST), (gateway.pid, b"value"), "the client is served")
+
+
 def large_value_passes_a_narrow_link(net, c):
     """The replies to a further address of the application pass a router with a low MTU."""
     far, large = "10.78.0.1", bytes(100000)
@@ -235,7 +259,10 @@ def steps_run_as_printed(net, _):
         write(olds[0], {**records(b"other", 999), b"key": b"value"})
         shell(start)
         with connect(net, APPLICATION, FIRST):
-            pages.check(os.path.dirname(RULES), example)
+            stop = "systemctl disable --now memcached"
+            assert " && " + stop in example
+            pages.check(os.path.dirname(RULES), example.replace(" && " + stop, ""))
+            shell(stop)
         found = shell(finish)
         tap.is_([one and one[1] for one in found], [b"value"] * len(found),
                 "the application is served after each line of step 5")
@@ -258,7 +285,9 @@ def main():
         c.rest()
         for test in (firewall_decides_as_before, rules_alone_cut_an_old_connection,
                      other_addresses_are_refused, move_that_leaves_clients_out_fails,
-                     large_value_passes_a_narrow_link, steps_run_as_printed):
+                     move_that_does_nothing_fails_without_a_connected_client,
+                     rules_that_are_lost_fail_the_run, large_value_passes_a_narrow_link,
+                     steps_run_as_printed):
             tap.guarded(test, net, c)
     tap.done()
 

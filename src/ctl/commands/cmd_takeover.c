@@ -199,6 +199,8 @@ clients_await(struct takeover *t, struct err_detail *d)
 {
     err_t e = takeover_arrival_await(&t->arrival, d);
 
+    t->mark.was_probed =
+        t->arrival.probes_moved > 0 && t->arrival.probes_moved == t->arrival.probed.count;
     if (e != ERR_DENIED) {
         return e;
     }
@@ -220,10 +222,7 @@ clients_move(struct takeover *t, struct err_detail *d)
 {
     bool is_cluster_used = false, is_split = false;
 
-    t->arrival = (struct takeover_arrival){ .call = t->call,
-                                            .old = &t->run.from,
-                                            .sockets = &t->plan.old.sockets,
-                                            .is_resumed = t->mark.stage == TAKEOVER_BEGUN };
+    t->arrival.is_resumed = t->mark.stage == TAKEOVER_BEGUN;
     err_t e = takeover_arrival_begin(&t->arrival, d);
 
     e = e ? e : old_ask(t, d);
@@ -312,6 +311,16 @@ summary_print(const struct takeover *t, struct err_detail *d)
     return output_end(&s, d);
 }
 
+/* Idle clients would not show that the move has been undone. */
+static err_t
+move_confirm(struct takeover *t, struct err_detail *d)
+{
+    err_t e = t->mark.was_probed ? takeover_arrival_confirm(&t->arrival, t->old.pid, d) : ERR_OK;
+
+    t->is_split = e == ERR_DENIED;
+    return e;
+}
+
 /* Ends a run that has copied all items. */
 static err_t
 old_leave(struct takeover *t, struct err_detail *d)
@@ -320,6 +329,7 @@ old_leave(struct takeover *t, struct err_detail *d)
     err_t e = takeover_clients_find(&t->run.from, &clients, d);
 
     e = e ? e : old_watch(t, UINT64_MAX, d);
+    e = e ? e : move_confirm(t, d);
     e = e ? e : summary_print(t, d);
     if (e || clients.count == 0) {
         return e;
@@ -342,6 +352,7 @@ items_copy(struct takeover *t, struct err_detail *d)
     copy_progress_line_clear(&t->run.line);
     copy_pace_sleep(e || quiet > QUIET_MIN ? 0 : QUIET_MIN - quiet);
     e = e ? e : old_watch(t, t->old.reads, d); /* from now on, the copy reads too */
+    e = e || t->has_moved ? e : move_confirm(t, d);
     if (e) {
         return t->is_split && t->has_moved ? move_undo(t, d) : e;
     }
@@ -461,6 +472,9 @@ login_choose(struct subcommand_call *c)
 static err_t
 server_take_over(struct takeover *t, struct err_detail *d)
 {
+    t->arrival = (struct takeover_arrival){ .call = t->call,
+                                            .old = &t->run.from,
+                                            .sockets = &t->plan.old.sockets };
     if (t->mark.stage == TAKEOVER_MOVED && t->call->move) {
         fputs("magpiectl: the command of --move has run before, and does not run again\n", stderr);
     }

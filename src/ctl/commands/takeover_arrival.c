@@ -16,6 +16,7 @@ struct probes {
     unsigned moved;             /* addresses that lead to the gateway */
     const struct addr *silent;  /* one at which no server answers any more */
     const struct addr *unmoved; /* one that clients use, and that leads to another server */
+    const struct addr *open;    /* one that other machines may use, and that does so */
 };
 
 static err_t
@@ -133,6 +134,8 @@ probes_run(const struct takeover_arrival *a)
             found.moved++;
         } else if (is_used(a, one)) {
             found.unmoved = one;
+        } else if (!addr_is_loopback(one)) {
+            found.open = one;
         }
     }
     return found;
@@ -163,6 +166,12 @@ absence_report(const struct takeover_arrival *a, const struct probes *probes, st
         return err_set(d, ERR_DENIED, "the move has left out the clients at %s",
                        addr_print(probes->unmoved, text));
     }
+    if (probes->open && a->sockets->used.count == 0) {
+        return err_set(d, ERR_DENIED,
+                       "%s still leads to the old server, and no client has reached the gateway in "
+                       "%d s",
+                       addr_print(probes->open, text), WAIT_SECONDS);
+    }
     return err_set(
         d, ERR_DENIED, "the old server had clients%s%s, but none has reached the gateway in %d s",
         a->sockets->used.count > 0 ? ", such as from " : "", a->sockets->used_by, WAIT_SECONDS);
@@ -183,11 +192,12 @@ takeover_arrival_await(struct takeover_arrival *a, struct err_detail *d)
     struct takeover_traffic old, later;
     err_t e = traffic_ask(a->old, &old, d);
     struct probes probes = probes_run(a);
-    bool had_clients = a->sockets->used.count > 0 || probes.silent != NULL;
+    bool had_clients = a->sockets->used.count > 0 || probes.silent != NULL ||
+                       (probes.open != NULL && old.commands > 0);
     bool needs_commands = a->was_busy || (had_clients && probes.moved == 0);
     usec_t end = clock_now() + (needs_commands ? WAIT_SECONDS * USEC_PER_SEC : pause_of(&old));
 
-    a->has_probed = probes.moved > 0;
+    a->probes_moved = probes.moved;
     a->is_blocked = probes.moved == 0 && probes.silent != NULL;
     e = e ? e : gateway_poll(a, &probes, d);
     if (!e && probes.moved > 0 && (probes.silent || probes.unmoved)) {
@@ -207,10 +217,34 @@ takeover_arrival_await(struct takeover_arrival *a, struct err_detail *d)
     return e;
 }
 
+err_t
+takeover_arrival_confirm(const struct takeover_arrival *a, uint64_t old_pid, struct err_detail *d)
+{
+    struct takeover_sockets sockets;
+    struct takeover_arrival now = { .old = a->old, .sockets = &sockets, .is_resumed = true };
+    char text[ADDR_TEXT_MAX];
+    err_t e = takeover_sockets_ask(a->old, &sockets, d);
+
+    if (e) {
+        return e;
+    }
+    probes_choose(&now);
+    for (unsigned i = 0; i < now.probed.count; i++) {
+        if (probe(&now, &now.probed.addr[i]) == old_pid) {
+            return err_set(d, ERR_DENIED,
+                           "%s leads to the old server again, as after a restart of the firewall, "
+                           "so clients can read outdated values; run the command of --move "
+                           "yourself, and then add --resume",
+                           addr_print(&now.probed.addr[i], text));
+        }
+    }
+    return ERR_OK;
+}
+
 const char *
 takeover_arrival_word(const struct takeover_arrival *a)
 {
-    return a->has_arrived ? "clients" : a->has_probed ? "probes" : "nothing";
+    return a->has_arrived ? "clients" : a->probes_moved > 0 ? "probes" : "nothing";
 }
 
 const char *
@@ -219,6 +253,6 @@ takeover_arrival_advice(const struct takeover_arrival *a)
     if (a->has_arrived) {
         return "";
     }
-    return a->has_probed ? " from this machine; no client has sent a command yet"
-                         : "; check that the move leads a client to the gateway";
+    return a->probes_moved > 0 ? " from this machine; no client has sent a command yet"
+                               : "; check that the move leads a client to the gateway";
 }

@@ -24,7 +24,7 @@ struct takeover_arrival {
     bool was_busy;                          /* the old server got commands */
     bool is_shared;                         /* so did the gateway */
     bool has_arrived;                       /* some clients use the gateway since the move */
-    bool has_probed;                        /* a probe has reached the gateway since then */
+    unsigned probes_moved;                  /* have reached the gateway since then */
     bool is_blocked;                        /* none has, and some have reached no server */
 };
 
@@ -37,6 +37,10 @@ MUST_CHECK err_t takeover_arrival_mark(struct takeover_arrival *a, struct err_de
  * left out an address. Returns ERR_OK as soon as the old server gets a command: the caller watches
  * for that. */
 MUST_CHECK err_t takeover_arrival_await(struct takeover_arrival *a, struct err_detail *d);
+/* Returns ERR_DENIED if a probe reaches the old server with that process id again. Needs only
+ * `old`. Call it only if the move has led all probes to the gateway. */
+MUST_CHECK err_t takeover_arrival_confirm(const struct takeover_arrival *a, uint64_t old_pid,
+                                          struct err_detail *d);
 /* Returns what has reached the gateway: "clients", "probes" or "nothing". */
 const char *takeover_arrival_word(const struct takeover_arrival *a);
 /* Returns what the operator has to check after that; it may be empty. */

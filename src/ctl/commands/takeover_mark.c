@@ -50,6 +50,7 @@ line_take(struct takeover_mark *m, struct slice line)
         return;
     }
     m->skips_copy = skips_copy;
+    m->was_probed = slice_is(server_request_word(line, 6 + skips_copy), "probed");
     bool is_whole = num_parse_u64(server_request_word(line, 1), &m->version) &&
                     num_parse_u64(server_request_word(line, 2), &m->time) &&
                     num_parse_u64(server_request_word(line, 3), &m->writes) &&
@@ -119,12 +120,12 @@ err_t
 takeover_mark_enter(struct takeover_mark *m, struct text_client *l, enum takeover_stage stage,
                     struct err_detail *d)
 {
-    char line[sizeof m->server + 120];
+    char line[sizeof m->server + 130];
     uint64_t ignored;
 
-    snprintf(line, sizeof line, "%s %" PRIu64 " %" PRIu64 " %" PRIu64 " %s %" PRIu64 "%s\n",
+    snprintf(line, sizeof line, "%s %" PRIu64 " %" PRIu64 " %" PRIu64 " %s %" PRIu64 "%s%s\n",
              m->server, m->version, m->time, m->writes, stage == TAKEOVER_MOVED ? "moved" : "begun",
-             ++m->gateway, m->skips_copy ? " no-copy" : "");
+             ++m->gateway, m->skips_copy ? " no-copy" : "", m->was_probed ? " probed" : "");
     err_t e = text_append(m, l, line, &ignored, d);
 
     m->stage = e ? m->stage : stage;

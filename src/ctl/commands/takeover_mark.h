@@ -1,10 +1,9 @@
 /*
  * takeover_mark.h - keeps the record of takeovers in a key of the target cluster.
  *
- * The value has lines "SERVER VERSION TIME WRITES begun|moved GATEWAY [no-copy]". They are only
- * appended, so takeovers may run side by side, and a server's last line counts. A flush removes the
- * record with the copies.
- * Tested in t/cluster/takeover.py.
+ * The value has lines "SERVER VERSION TIME WRITES begun|moved GATEWAY [no-copy] [probed]". They are
+ * only appended, so takeovers may run side by side, and a server's last line counts. A flush
+ * removes the record with the copies. Tested in t/cluster/takeover.py.
  */
 #pragma once
 #include "ctl/cli/subcommand.h"
@@ -31,6 +30,7 @@ struct takeover_mark {
      * So it stays true until a client writes through that gateway. */
     uint64_t gateway;
     bool skips_copy; /* the takeover has begun with --no-copy */
+    bool was_probed; /* the move has led the probes of this machine to the gateway */
     /* Of the other servers. */
     uint64_t first_version;                            /* the lowest */
     uint64_t other_versions[TAKEOVER_MARK_OTHERS_MAX]; /* the latest ones, in any order */
