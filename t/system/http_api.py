@@ -303,6 +303,11 @@ def encrypted():
         tap.ok(data == big, "900 kB there and back", (answer.status, len(data)))
         with contextlib.suppress(OSError, http.client.HTTPException):
             tap.ok(status(s, "GET", "/health") is None, "plain HTTP is not answered")
+        for host, want in (b"localhost:9", b"https://localhost:9/"), (b"a/b", None):
+            with socket.create_connection(("127.0.0.1", port_of(s)), DEADLINE) as plain:
+                plain.sendall(b"GET / HTTP/1.1\r\nhOst: %s\r\n\r\n" % host)
+                found = re.match(rb"HTTP/1.1 307 .*\r\nLocation: (\S+)", plain.makefile("rb").read())
+                tap.is_(found and found[1], want, f"the dashboard's redirect for {host.decode()}")
         show(other)
         s.proc.send_signal(signal.SIGHUP)
         tap.ok(wait_until(lambda: names(port_of(s))[0] == ["node-2"]), "SIGHUP: the new one")

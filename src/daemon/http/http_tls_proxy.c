@@ -1,8 +1,10 @@
 #define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/http/http_tls_proxy.h"
+#include "admin/https_redirect.h"
 #include "daemon/os/thread.h"
 #include "net/channel.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -12,10 +14,20 @@
 #define PIECE    16384             /* bytes: a record of TLS */
 #define TIMEOUT (2 * USEC_PER_SEC) /* as in struct http_relays */
 
+enum relay_kind {
+    RELAY_UNKNOWN, /* the client has sent nothing yet */
+    RELAY_TLS,
+    RELAY_PLAIN, /* the server sees nothing of this client */
+};
+
+static_assert(PIECE >= HTTPS_REDIRECT_MAX, "to_client holds a redirect");
+
 struct relay {
     struct http_relays *all;
     struct channel client;
     int server;
+    enum relay_kind kind;
+    size_t plain_len; /* bytes of a plain request in to_server */
     bool client_ended, server_ended;
     usec_t parting; /* when the server closed; 0: still open */
     size_t up, up_sent, down, down_sent; /* bytes */
@@ -29,12 +41,60 @@ may_go_on(ssize_t n)
     return n >= 0 || errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR;
 }
 
+/* Looks at the client's first byte.  Returns false if the connection has ended. */
+static bool
+relay_recognize(struct relay *r)
+{
+    char first;
+    ssize_t n = recv(r->client.fd, &first, 1, MSG_PEEK | MSG_DONTWAIT);
+
+    if (n > 0) {
+        r->kind = first == 'G' ? RELAY_PLAIN : RELAY_TLS; /* no record of TLS starts like GET */
+    }
+    if (r->kind == RELAY_PLAIN) {
+        channel_drop_tls(&r->client);
+    }
+    return n != 0 && may_go_on(n);
+}
+
+/* Reads a plain request, and answers it in place of the server.  Returns false to close. */
+static bool
+relay_redirect(struct relay *r)
+{
+    if (r->server_ended) {
+        return true;
+    }
+    ssize_t n = channel_recv(&r->client, r->to_server + r->plain_len, PIECE - r->plain_len);
+
+    if (n <= 0) {
+        return n != 0 && may_go_on(n);
+    }
+    r->plain_len += (size_t)n;
+    switch (https_redirect_answer(slice_of(r->to_server, r->plain_len), r->to_client)) {
+    case HTTPS_REDIRECT_ANSWERED:
+        r->down = strlen(r->to_client);
+        r->client_ended = r->server_ended = true;
+        return true;
+    case HTTPS_REDIRECT_INCOMPLETE:
+        return r->plain_len < PIECE;
+    case HTTPS_REDIRECT_REFUSED:
+        break;
+    }
+    return false;
+}
+
 /* Relays client to server.  Returns false if the connection has ended. */
 static bool
 relay_up(struct relay *r)
 {
     ssize_t n = 0;
 
+    if (r->kind == RELAY_UNKNOWN && !relay_recognize(r)) {
+        return false;
+    }
+    if (r->kind != RELAY_TLS) {
+        return r->kind == RELAY_UNKNOWN || relay_redirect(r);
+    }
     if (r->up == 0 && !r->client_ended) {
         n = channel_recv(&r->client, r->to_server, PIECE);
         r->client_ended = n == 0;

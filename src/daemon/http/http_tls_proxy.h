@@ -3,7 +3,8 @@
  *
  * One thread per connection relays data until either side closes.  After the server closes, the
  * connection lingers while the client reads the rest.  Above HTTP_PARTING_MAX lingering
- * connections, the oldest is closed.
+ * connections, the oldest is closed.  A browser that asks for the dashboard without TLS gets a
+ * redirect (admin/https_redirect.h).
  *
  * Main thread.
  */
