@@ -100,6 +100,7 @@ certificate_new_server(struct file_set *s, const char *key, const char *names, c
               fields_set(cert, issuer, own, "magpie", SERVER_DAYS) &&
               extension_add(cert, issuer, "basicConstraints", "CA:FALSE") &&
               extension_add(cert, issuer, "keyUsage", "critical,digitalSignature") &&
+              extension_add(cert, issuer, "extendedKeyUsage", "serverAuth,clientAuth") &&
               extension_add(cert, issuer, "authorityKeyIdentifier", "keyid") &&
               extension_add(cert, issuer, "subjectAltName", names) &&
               X509_sign(cert, signer, EVP_sha256()) && PEM_write_bio_X509(out, cert);
