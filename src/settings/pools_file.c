@@ -4,6 +4,7 @@
 #include "base/lines.h"
 #include "base/nearest.h"
 #include "base/num.h"
+#include "encoding/config_line.h"
 #include "encoding/sanitize.h"
 #include "encoding/uri.h"
 #include "settings/pools_print.h"
@@ -72,22 +73,6 @@ static const char *
 word_show(struct slice word, char out[SHOWN_MAX])
 {
     return sanitize_ascii(word, out, SHOWN_MAX);
-}
-
-/* Consumes the next word of a line. It is empty at the end, and at a comment. */
-static struct slice
-word_take(struct slice *line)
-{
-    size_t len = 0;
-
-    while (lines_blank_len(*line) > 0) {
-        *line = slice_from(*line, lines_blank_len(*line));
-    }
-    while (len < line->len && line->ptr[0] != '#' && lines_blank_len(slice_from(*line, len)) == 0) {
-        len++;
-    }
-    *line = slice_from(*line, len);
-    return slice_of(line->ptr - len, len);
 }
 
 /* Decodes a prefix or a user's name. Refuses the bytes that look like a syntax which the file does
@@ -427,7 +412,7 @@ pool_end(struct parser *p, struct pool *pool)
 static void
 line_parse(struct parser *p, struct slice line)
 {
-    struct slice word = word_take(&line);
+    struct slice word = config_line_take_word(&line);
     struct pool *pool = word.len > 0 ? pool_begin(p, word) : NULL;
     unsigned given = 0, errors = p->file->errors;
 
@@ -436,7 +421,7 @@ line_parse(struct parser *p, struct slice line)
     }
     unsigned id = (unsigned)(pool - p->table->pool);
 
-    while ((word = word_take(&line)).len > 0) {
+    while ((word = config_line_take_word(&line)).len > 0) {
         option_parse(p, id, word, &given);
     }
     if (id != POOLS_DEFAULT && !(given >> PREFIX & 1) && errors == p->file->errors) {
@@ -579,7 +564,7 @@ text_parse(struct parser *p, struct slice text)
     for (struct slice rest = text; rest.len > 0;) {
         struct slice line = lines_take(&rest);
 
-        id_hold(p, word_take(&line));
+        id_hold(p, config_line_take_word(&line));
     }
     for (p->line = 1; text.len > 0; p->line++) {
         line_parse(p, lines_take(&text));

@@ -2,6 +2,7 @@
 
 #include "base/lines.h"
 #include "base/num.h"
+#include "encoding/config_line.h"
 #include "base/spin.h"
 #include "settings/zone_name.h"
 
@@ -83,12 +84,7 @@ struct value {
 static bool
 name_matches(const char *name, const char *wanted)
 {
-    for (; *name != '\0' && *wanted != '\0'; name++, wanted++) {
-        if (*name != *wanted && !(*name == '_' && *wanted == '-')) {
-            return false;
-        }
-    }
-    return *name == *wanted;
+    return config_line_is_name(slice_of(name, strlen(name)), slice_of(wanted, strlen(wanted)));
 }
 
 const char *
@@ -166,10 +162,10 @@ settings_id(const struct setting *row)
 static err_t
 bool_parse(const char *text, struct value *ret)
 {
-    int at = slice_position(slice_of(text, strlen(text)), "no yes off on false true 0 1", ' ');
+    bool is_on, is_valid = config_line_parse_bool(slice_of(text, strlen(text)), &is_on);
 
-    ret->number = at & 1;
-    return at >= 0 ? ERR_OK : ERR_INVALID;
+    ret->number = is_on;
+    return is_valid ? ERR_OK : ERR_INVALID;
 }
 
 struct suffix {

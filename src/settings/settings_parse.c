@@ -9,35 +9,13 @@
 
 #include "base/lines.h"
 #include "base/num.h"
+#include "encoding/config_line.h"
 #include "encoding/uri.h"
 #include "settings/memcached_errors.h"
 
-#define NAME_MAX_BYTES 64 /* of a setting's name, NUL included */
-#define ENV_PREFIX     "MAGPIE_"
+#define ENV_PREFIX "MAGPIE_"
 
 /* -- files --------------------------------------------------------------------------------- */
-
-static bool
-byte_is_blank(char c)
-{
-    return c == ' ' || c == '\t' || c == '\r';
-}
-
-/* Strips a comment: from the first "#" outside quotes. */
-static struct slice
-comment_cut(struct slice line)
-{
-    bool quoted = false;
-
-    for (size_t i = 0; i < line.len; i++) {
-        if (line.ptr[i] == '"') {
-            quoted = !quoted;
-        } else if (line.ptr[i] == '#' && !quoted) {
-            line.len = i;
-        }
-    }
-    return line;
-}
 
 /* A C string of the slice; false: too long, or a NUL in it. */
 static bool
@@ -51,61 +29,19 @@ slice_copy(struct slice text, char *out, size_t size)
     return true;
 }
 
-/* The value without its quotes; false: one quote is missing. */
-static bool
-quotes_cut(struct slice *value)
-{
-    if (value->len != 0 && value->ptr[0] == '"') {
-        if (value->len < 2 ||
-            memchr(value->ptr + 1, '"', value->len - 1) != value->ptr + value->len - 1) {
-            return false;
-        }
-        *value = slice_of(value->ptr + 1, value->len - 2);
-    }
-    return true;
-}
-
-/* Returns the start of a malformed line, as far as it could be a name.  The rest may be a secret,
- * which must not reach the log. */
-static struct slice
-name_of(struct slice text)
-{
-    size_t len = 0;
-
-    while (len < text.len && len < NAME_MAX_BYTES && !byte_is_blank(text.ptr[len]) &&
-           text.ptr[len] != ':') {
-        len++;
-    }
-    return slice_of(text.ptr, len);
-}
-
 err_t
 settings_parse_line(struct settings *s, struct slice line, struct err_detail *d)
 {
-    struct slice text = lines_trim(comment_cut(line));
-    char name[NAME_MAX_BYTES];
+    char name[CONFIG_LINE_NAME_MAX];
     char value[SETTINGS_TEXT_MAX];
-    const char *sign;
-    struct slice left, shown, right;
+    struct config_line parsed;
+    err_t e = config_line_parse(line, CONFIG_LINE_ANYWHERE, &parsed, d);
 
-    if (text.len == 0) {
-        return ERR_OK;
+    if (e || parsed.entry.len == 0) {
+        return e;
     }
-    sign = memchr(text.ptr, '=', text.len);
-    left = lines_trim(slice_of(text.ptr, sign == NULL ? text.len : (size_t)(sign - text.ptr)));
-    shown = name_of(left);
-    if (sign == NULL || (shown.len < left.len && shown.len < NAME_MAX_BYTES)) {
-        return err_set(d, ERR_INVALID, "'%.*s%s' is not of the form name = value", (int)shown.len,
-                       shown.ptr, shown.len < text.len ? "..." : "");
-    }
-    if (!slice_copy(left, name, sizeof name)) {
-        return err_set(d, ERR_UNKNOWN, "no setting is called '%.*s...'", (int)shown.len, shown.ptr);
-    }
-    right = lines_trim(slice_from(text, (size_t)(sign - text.ptr) + 1));
-    if (!quotes_cut(&right)) {
-        return err_set(d, ERR_INVALID, "%s: quotes must enclose the whole value", name);
-    }
-    if (!slice_copy(right, value, sizeof value)) {
+    (void)slice_copy(parsed.name, name, sizeof name); /* the parser has checked it */
+    if (!slice_copy(parsed.value, value, sizeof value)) {
         return err_set(d, ERR_RANGE, "%s: the value is longer than %d bytes or holds a NUL", name,
                        SETTINGS_TEXT_MAX - 1);
     }
@@ -189,7 +125,7 @@ variable_parse(struct settings *s, const char *variable, struct err_detail *d)
 {
     const char *start = variable + strlen(ENV_PREFIX);
     const char *sign = strchr(start, '=');
-    char name[NAME_MAX_BYTES];
+    char name[CONFIG_LINE_NAME_MAX];
     struct err_detail why = { "" };
     err_t e;
 

@@ -6,7 +6,7 @@
  * change nothing.
  *
  * parser: src/settings/settings.c src/settings/settings_parse.c
- * parser: src/settings/settings_hints.c
+ * parser: src/settings/settings_hints.c src/encoding/config_line.c
  * parser: src/settings/settings_ports.c src/settings/settings_set.c src/settings/settings_tls.c
  */
 #include "settings/settings.h"

@@ -60,6 +60,18 @@ def options_and_variables_win():
                 "another user does not get the password")
 
 
+def profile_has_the_syntax_of_the_daemon():
+    """Each row has the lines for the password."""
+    with site() as (home, own, _):
+        folder = home / ".config/magpie"
+        (folder / "pass#word").write_text("first\n")
+        for lines in ("password_file = password  # mine", 'password-file = "password"',
+                      "password_file=password\ntls = off", 'password_file = "pass#word"\t#',
+                      "password_file = pass#word"):
+            (folder / "magpiectl.conf").write_text(f'server = "{own}" # a\nuser = admin # b\n{lines}')
+            tap.is_(ctl(home, "set", "k", "v"), (0, ""), repr(lines))
+
+
 def unlisted_server_gets_no_login():
     """The other server would accept the login, so each success would show a leak."""
     with site() as (home, own, other):
@@ -132,7 +144,8 @@ def released_abbreviations_keep_their_meaning():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([options_and_variables_win, unlisted_server_gets_no_login,
+    tap.run([options_and_variables_win, profile_has_the_syntax_of_the_daemon,
+             unlisted_server_gets_no_login,
              broken_profile_stops_only_verbs_with_a_server,
              dead_server_is_replaced_except_for_changes_of_one_node,
              released_abbreviations_keep_their_meaning])

@@ -1,6 +1,8 @@
 #include "ctl/cli/profile.h"
 #include "base/lines.h"
+#include "base/num.h"
 #include "ctl/cli/server_request.h"
+#include "encoding/config_line.h"
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -43,21 +45,25 @@ path_setting_find(struct profile *p, struct slice name)
     if (slice_is(name, "key")) {
         return &p->key;
     }
-    return slice_is(name, "password_file") ? &p->password_file : NULL;
+    return config_line_is_name(name, SLICE("password_file")) ? &p->password_file : NULL;
 }
 
 /* Returns false if the line is invalid. folder is that of the file, with its slash, or empty. */
 static bool
 setting_parse(struct profile *p, struct slice line, struct slice folder)
 {
-    struct slice name, value;
+    struct config_line parsed;
 
-    if (!server_request_split(line, '=', &name, &value) || value.len == 0) {
+    if (config_line_parse(line, CONFIG_LINE_BEFORE_WORD, &parsed, NULL)) {
         return false;
     }
+    struct slice name = parsed.name, value = parsed.value;
+
+    if (value.len == 0) {
+        return parsed.entry.len == 0;
+    }
     if (slice_is(name, "tls")) {
-        p->tls = slice_is(value, "yes");
-        return p->tls || slice_is(value, "no");
+        return config_line_parse_bool(value, &p->tls);
     }
     if (slice_is(name, "user")) {
         return setting_store(&p->user, SLICE(""), value);
@@ -86,9 +92,7 @@ file_parse(struct profile *p, const char *path, struct err_detail *d)
         e = err_set(d, ERR_INVALID, "%.150s: %.100s", path, why.text);
     }
     for (unsigned number = 1; !e && rest.len > 0; number++) {
-        struct slice line = lines_trim(lines_take(&rest));
-
-        if (line.len > 0 && line.ptr[0] != '#' && !setting_parse(p, line, folder)) {
+        if (!setting_parse(p, lines_take(&rest), folder)) {
             e = err_set(d, ERR_INVALID, "%.150s:%u: not a setting of a profile", path, number);
         }
     }
@@ -135,12 +139,28 @@ profile_server(const struct profile *p, size_t index)
 }
 
 static struct slice
-without_default_port(const char *address)
+without_default_port(struct slice address)
 {
-    const char *port = strrchr(address, ':');
-    bool is_default = port && strcmp(port, DEFAULT_PORT) == 0;
+    size_t host_len = address.len - num_min_u64(address.len, strlen(DEFAULT_PORT));
+    bool is_default = slice_is(slice_from(address, host_len), DEFAULT_PORT);
 
-    return slice_of(address, is_default ? (size_t)(port - address) : strlen(address));
+    return is_default ? slice_of(address.ptr, host_len) : address;
+}
+
+static bool
+server_is(struct slice server, const char *address)
+{
+    return slice_eq(without_default_port(server),
+                    without_default_port(slice_of(address, strlen(address))));
+}
+
+bool
+profile_line_has_server(struct slice line, const char *address)
+{
+    struct config_line parsed;
+
+    return !config_line_parse(line, CONFIG_LINE_BEFORE_WORD, &parsed, NULL) &&
+           slice_is(parsed.name, "server") && server_is(parsed.value, address);
 }
 
 bool
@@ -149,7 +169,7 @@ profile_has_server(const struct profile *p, const char *address)
     const char *server;
 
     for (size_t i = 0; (server = profile_server(p, i)); i++) {
-        if (slice_eq(without_default_port(server), without_default_port(address))) {
+        if (server_is(slice_of(server, strlen(server)), address)) {
             return true;
         }
     }

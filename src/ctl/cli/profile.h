@@ -26,5 +26,7 @@ void profile_free(struct profile *p);
 const char *profile_server(const struct profile *p, size_t index);
 /* True if the profile names this server, with or without the default port. */
 bool profile_has_server(const struct profile *p, const char *address);
+/* The same for one line of a profile. */
+bool profile_line_has_server(struct slice line, const char *address);
 /* Fills in the options that *o lacks. They point into *p. */
 void profile_complete(const struct profile *p, struct connector_options *o);

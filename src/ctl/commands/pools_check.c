@@ -1,6 +1,6 @@
-#define _GNU_SOURCE /* memmem() */
 #include "ctl/commands/pools_check.h"
 #include "base/lines.h"
+#include "encoding/config_line.h"
 #include "findings/finding_text.h"
 #include "findings/pools_rules.h"
 #include "settings/login_names.h"
@@ -13,16 +13,15 @@ pools_check_recognizes(struct slice text)
     unsigned pools = 0, others = 0;
 
     while (text.len > 0 && !lines_begin(&text, NULL)) {
-        struct slice line = lines_trim(lines_take(&text));
-        const char *sign = memchr(line.ptr, '=', line.len);
+        struct slice line = lines_take(&text), rest = line, name = config_line_take_word(&rest);
+        struct slice option = config_line_take_word(&rest);
 
-        if (sign != NULL && line.ptr[0] != '#' && line.ptr[0] != '-') {
-            struct slice name = lines_trim(slice_of(line.ptr, (size_t)(sign - line.ptr)));
-            bool has_blank = memchr(name.ptr, ' ', name.len) || memchr(name.ptr, '\t', name.len) ||
-                             memmem(name.ptr, name.len, "\xc2\xa0", 2);
-
+        if (name.len > 0 && name.ptr[0] != '-' && memchr(line.ptr, '=', line.len)) {
             /* A pool has its name before the first option, and no blank before the sign. */
-            *(has_blank && name.ptr + name.len == sign ? &pools : &others) += 1;
+            size_t sign_at = slice_before(option, '=').len;
+            bool is_pool = !memchr(name.ptr, '=', name.len) && sign_at > 0 && sign_at < option.len;
+
+            *(is_pool ? &pools : &others) += 1;
         }
     }
     return pools > others;
