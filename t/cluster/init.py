@@ -11,7 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import tap  # noqa: E402
 from server import Conn, program_exists, wait_until  # noqa: E402
-from setups import FIRST, NET, Site  # noqa: E402
+from setups import FIRST, NET, Site, files  # noqa: E402
 
 
 def member_start(site, number, role="node"):
@@ -55,6 +55,8 @@ def cluster_runs_from_the_folders():
         tap.ok(wait_until(lambda: re.search(r"^health +ok$", site.ctl("status")[1], re.M)),
                "status is ok", site.ctl("status")[1])
         direct = login(site, nodes[1], "blog")
+        usages = bytes.fromhex("06082b0601050507030106082b06010505070302")  # as OIDs in DER
+        tap.ok(usages in direct.sock.getpeercert(True), "the certificate: serverAuth, clientAuth")
         for line in b"get shop:k", b"cluster drain", b"config set slow_log 1":
             tap.is_(direct.ask(line + b"\r\n")[:12], b"CLIENT_ERROR", f"a team's login: {line}")
         tap.is_(shop.ask(b"cluster drain\r\n")[:12], b"CLIENT_ERROR", "a gateway drains nothing")
@@ -76,6 +78,21 @@ def default_team_has_keys_without_a_prefix():
                 "it writes its keys and its sessions")
 
 
+def plain_cluster_serves_without_a_login():
+    """Two nodes and a gateway."""
+    with Site() as site:
+        assert site.init("N1 N3 --plain --sessions s:")[0] == 0
+        tap.is_([name for name in files(site.cache) if re.search("key|pem|password|users", name)],
+                [], "the folder has no secret")
+        nodes = [member_start(site, n) for n in (1, 3)]
+        site.ctl("install", "cache/operator")
+        tap.is_(site.ctl("sync-status", "--wait", 60)[0], 0, "the nodes are in sync")
+        gateway_start(site, "default")
+        tap.ok(b"default" in nodes[1].once(b"get k\r\n"), "a client needs no login")
+        tap.ok("default.sessions" in site.ctl("explain", "s:1")[1], "sessions have their pool")
+
+
 if __name__ == "__main__":
     program_exists()
-    tap.run([cluster_runs_from_the_folders, default_team_has_keys_without_a_prefix])
+    tap.run([cluster_runs_from_the_folders, default_team_has_keys_without_a_prefix,
+             plain_cluster_serves_without_a_login])

@@ -5,6 +5,7 @@ Functions stand in for ssh and systemctl, so the test starts the servers itself.
 one network interface, so the function ssh tells install the address."""
 
 import os
+import pathlib
 import re
 import shutil
 import ssl
@@ -18,7 +19,7 @@ import tap  # noqa: E402
 from server import program_exists, wait_until  # noqa: E402
 from setups import NET, Site  # noqa: E402
 
-SETUP, CHANGES = pages.blocks("doc/setup.md", "sh")
+SETUP, CHANGES, REPLACEMENT = pages.blocks("doc/setup.md", "sh")
 SHELL = """set -e -o pipefail
 unset MAGPIECTL_PROFILE XDG_CONFIG_HOME
 export HOME=$PWD PATH=$PWD:$PATH
@@ -29,6 +30,7 @@ ssh() { DESTDIR=$PWD/m${1##*.} "${@:2}" "${1#*@}"; }
 
 def run(site, script):
     """Runs commands of the page."""
+    script = re.sub(r"-s \S+", rf"\g<0>:{site.port}", script).replace(":11211", f":{site.port}")
     script = script.replace("10.0.0.", NET).replace("init cache", f"init cache --port {site.port}")
     said = pages.shell(site.top, SHELL + script + "echo done")
     tap.ok(said.endswith("done\n"), script.splitlines()[0], said)
@@ -60,13 +62,11 @@ def five_machines_are_set_up_and_changed():
         late = site.start("late")
         tap.ok(wait_until(lambda: b"missed rotation" in late.once(b"set k 0 0 1\r\nx\r\n")),
                "a gateway from the outdated folder names the cause")
-        late.kill()
         shutil.copy(site.top / "m1/var/lib/magpie/.cluster.keys", site.cache / "node/cluster.keys")
         run(site, CHANGES + SETUP.split("\n", 2)[2].replace(" --start", ""))
-        tap.ok("remove this file" in site.install("gateway-blog", "late")[1], "install has the cure")
-        (site.top / "late/var/lib/magpied-gateway/tenant.keys").unlink()
-        site.install("gateway-blog", "late")
-        tap.is_(gateway(site, "late").get(b"k"), b"late", "which works")
+        tap.is_(site.install("gateway-blog", "late")[0], 0, "install renews its key")
+        late.kill()
+        tap.is_(gateway(site, "late").get(b"k"), b"late", "and after a restart it serves")
         assert site.install("node", "m4", NET + "4")[0] == site.install("gateway-wiki", "w")[0] == 0
         fourth, there = site.start("m4", NET + "4"), ("-s", f"{NET}4:{site.port}")
         tap.is_(gateway(site, "w").get(b"k"), b"w", "a new team needs no restart")
@@ -77,6 +77,60 @@ def five_machines_are_set_up_and_changed():
                "a running node loads the new certificate")
         tap.is_((site.ctl(*there, "drain")[0], fourth.wait(), shop.get(b"k")), (0, 0, b"m11"),
                 "the operator drains the new node")
+
+
+def machine_is_replaced_without_an_edit():
+    """One that runs, and one that is dead. Then the teams change."""
+    forget = re.search(r"`(magpiectl forget .*?)`", pathlib.Path(pages.TOP, "doc/setup.md").read_text())
+    for is_dead in False, True:
+        with Site() as site:
+            run(site, SETUP)
+            old = [site.start(f"m{n}", f"{NET}{n}") for n in (1, 2, 3)][2]
+            assert site.ctl("sync-status", "--wait", 60)[0] == 0
+            shop, blog = gateway(site, "m11"), gateway(site, "m12")
+            lines = REPLACEMENT.splitlines(keepends=True)
+            if is_dead:
+                old.kill()
+                lines[6] = forget[1] + "\n"
+                assert wait_until(lambda: "is dead" in site.ctl("sync-status")[1], 60)
+            run(site, "".join(lines[:6]))
+            for machine in "m1", "m2":
+                site.localize(machine, "magpie.conf")
+            for machine in "m11", "m12":
+                site.localize(machine, "magpied-gateway.conf")
+            site.start("m5", NET + "5")
+            run(site, "".join(lines[6:]))
+            tap.ok(wait_until(lambda: re.search(r"^health +ok$", site.ctl("status")[1], re.M), 60),
+                   "status is ok", site.ctl("status")[1])
+            tap.is_((sorted(set(re.findall(re.escape(NET) + r"(\d)", site.ctl("nodes")[1]))),
+                     shop.get(b"k")), (["1", "2", "5"], b"m11"), "the new node is in, the old one out")
+            if is_dead:
+                teams_change(site, shop, blog)
+
+
+def teams_change(site, shop, blog):
+    """Takes connections to the old gateways."""
+    run(site, "magpiectl init cache --replace-team shop=shop2 --remove-team blog\n")
+    assert not any(site.install("node", f"m{n}", f"{NET}{n}")[0] for n in (1, 2, 5))
+    for conn, team in (shop, "replaced"), (blog, "removed"):
+        tap.ok(wait_until(lambda c=conn: c.set(b"x", b"x") != b"STORED\r\n"),
+               f"the key of the {team} team ends")
+    assert site.install("gateway-shop2", "new")[0] == 0
+    new = site.enter_context(site.start("new").conn())
+    assert wait_until(lambda: new.set(b"x", b"x") == b"STORED\r\n")
+    tap.is_(new.get(b"k"), b"m11", "the new name has the items")
+
+
+def three_plain_machines_are_set_up():
+    """With the commands of doc/cluster.md."""
+    *setup, check = pages.blocks("doc/cluster.md", "sh")[0].splitlines(keepends=True)
+    tap.is_(len(setup) + 1, 5, "five commands")
+    with Site() as site:
+        run(site, "".join(setup))
+        nodes = [site.start(f"m{n}", f"{NET}{n}") for n in (1, 2, 3)]
+        run(site, check)
+        nodes[0].once(b"set k 0 0 5\r\nplain\r\n")
+        tap.ok(wait_until(lambda: b"plain" in nodes[2].once(b"get k\r\n")), "they are one cache")
 
 
 def files_serve_as_peer_certificates():
@@ -95,4 +149,5 @@ def files_serve_as_peer_certificates():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([five_machines_are_set_up_and_changed, files_serve_as_peer_certificates])
+    tap.run([five_machines_are_set_up_and_changed, machine_is_replaced_without_an_edit,
+             three_plain_machines_are_set_up, files_serve_as_peer_certificates])

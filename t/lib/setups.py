@@ -17,6 +17,13 @@ from server import DEADLINE, PROGRAM, Server
 NET = f"127.{os.getpid() >> 8 & 127}.{os.getpid() & 255}."  # in place of 10.0.0.
 FIRST = ("N1@east N2@east N3@west --witness N9@third --team shop --team blog "
          "--sessions shop=s: --locks shop=lock:")
+PLAIN = "N1@east N2@east N3@west --witness N9@third --plain --sessions s: --locks lock:"
+
+
+def edit(path, old, new):
+    """Replaces the first occurrence of a text in a file."""
+    assert old in path.read_text(), (path, old)
+    path.write_text(path.read_text().replace(old, new, 1))
 
 
 def files(folder):
@@ -61,6 +68,7 @@ class Site(contextlib.ExitStack):
         root = self.top / machine
         name = "magpie.conf" if host else "magpied-gateway.conf"
         self.localize(machine, name)
+        (root / "var/lib/magpie").mkdir(parents=True, exist_ok=True)
         own = ["-p", self.port, "-m", 64, *PATIENT] if host else ["--weight=0", "--require-join"]
         server = Server("--config", root / name, "-t", 1, *own, *more, host=host or "127.0.0.1",
                         program=self.magpied)

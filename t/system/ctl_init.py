@@ -13,7 +13,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import tap  # noqa: E402
 from server import program_exists  # noqa: E402
-from setups import FIRST, NET, Site, files  # noqa: E402
+from setups import FIRST, NET, PLAIN, Site, edit, files  # noqa: E402
 
 EU = "N1 --sessions s: --region eu=eu.example.com:1"
 US = "N2 --sessions s: --region us=[2001:db8::1]:2"
@@ -82,7 +82,7 @@ def later_runs_only_add():
 
 def same_command_completes_an_interrupted_run():
     """Keeps only the files that a run has written up to some point."""
-    for line in FIRST, "N1", EU:
+    for line in FIRST, "N1", EU, PLAIN:
         with Site() as site:
             order = re.findall(r"wrote cache/(.*)", site.init(line)[1])
             wrong = []
@@ -93,7 +93,7 @@ def same_command_completes_an_interrupted_run():
                 code = site.init(line)[0]
                 if (code, changed(before, files(site.cache))) != (0, sorted(order[count:])):
                     wrong.append(order[count])
-            tap.is_((len(order) > 15, wrong), (True, []), line)
+            tap.is_((len(order) > 10, wrong), (True, []), line)
 
 
 def bad_input_writes_nothing():
@@ -120,6 +120,23 @@ def bad_input_writes_nothing():
         ("N1@a", "", "N1@b", "another zone"), ("N1", "ca.key", "N2", "put it back"),
         ("N1", "node/cluster.keys", "", "put it back"), ("N1", "node/users", "", "put it back"),
         ("N1", "node/node.key", "--renew", "put it back"),
+        ("N1", "", "--plain", "has a secure cluster"),
+        ("N1", "node/cluster.keys", "--plain", "has a secure cluster"),
+        ("", "", "N1 --plain --team a", "needs a secure"), ("N1 --plain", "", EU, "needs a secure"),
+        ("N1 --plain", "", "--renew", "needs a secure"),
+        ("N1 --plain", "", "--sessions a=s:", "the teams"),
+        ("N1 N2", "", "--remove N3", "expected a host"), ("N1", "", "--remove N1", "last node"),
+        (FIRST, "", "--remove N3", "three nodes"), (FIRST, "", "--replace N3=N4@third", "its own"),
+        ("N1 N2", "", "--replace N3=N4", "OLD=NEW"), ("N1 N2", "", "--replace N3=N2", "OLD=NEW"),
+        ("N1", "", "--replace N1", "OLD=NEW"), ("N1", "", "--replace N1=N1", "just install"),
+        ("N1", "", "--replace N1=a:1", "expected HOST"),
+        (FIRST, "", "--remove-team wiki", "the teams"), (FIRST, "", "--remove-team admin", "teams"),
+        ("N1", "", "--remove-team default", "last team"),
+        (FIRST, "", "--replace-team shop=blog", "taken"),
+        (FIRST, "", "--replace-team shop=shop", "taken"),
+        (FIRST, "", "--replace-team shop=../x", "a name consists"),
+        (FIRST, "", "--replace-team wiki=x", "OLD=NEW"),
+        ("N1", "", "--replace-team default=x", "keeps its name"),
     ):
         with Site() as site:
             assert not earlier or site.init(earlier)[0] == 0
@@ -281,6 +298,164 @@ def rotated_key_reaches_the_other_folders():
         tap.is_(site.install("node", "m", NET + "1"), (0, ""), "the warning is gone")
 
 
+def respellings(text):
+    """Yields other spellings of a configuration, each with its name."""
+    for name, pattern, new in (
+        ("comments", r"^(\w+ = .*)", r"\1  # was: a = b"), ("quotes", r"^(\w+) = (.*)", r'\1 = "\2"'),
+        ("hyphens", r"^([a-z]+)_", r"\1-"), ("no blanks", r"^(\w+) = ", r"\1="),
+        ("tabs", r"^(\w+) = ", "\t\\1\t=\u00a0"), ("other words for yes", r"^(tls|witness) = yes", r"\1 = on"),
+        ("an earlier line", r"^(port|region|witness) = ", r"\1 = 1\n\g<0>"),
+        ("a default", r"^memory_limit = ", r"witness = no\n\g<0>"),
+    ):
+        yield name, re.sub(pattern, new, text, flags=re.M)
+
+
+def spelling_of_a_configuration_changes_nothing():
+    """Respells all of them, also the profiles. A run adds sessions and replaces a node."""
+    def result():
+        said = [site.init("--sessions shop=t: --locks blog=l: --replace N3=N4"),
+                site.install("node", "m", NET + "1"), site.install("witness", "w", NET + "9")]
+        made = files(site.top)
+        for machine in "m", "w":
+            shutil.rmtree(site.top / machine, ignore_errors=True)
+        counts = {name: [len(re.findall(pattern, text)) for pattern in (
+            "data.dir", "replicas", "region.ca", "server\\s*=", NET + "3:", NET + "4:")]
+            for name, text in made.items() if name.endswith(".conf")}
+        return [code for code, _ in said], sorted(made), made.get("m/etc/magpie/pools"), counts
+
+    with Site() as site:
+        site.init(FIRST + " --region eu=h:1")
+        first, want = files(site.cache), result()
+        tap.is_(want[0], [0, 0, 0], "the control")
+        spelled = {path: dict(respellings(text)) for path, text in first.items()
+                   if path.endswith(".conf")}
+        for name in spelled["node/magpie.conf"]:
+            for path, text in first.items():
+                (site.cache / path).write_text(spelled[path][name] if path in spelled else text)
+            tap.is_(result(), want, name)
+
+
+def edits_reach_new_files():
+    """Each row: a file, its edit, the next run, and what another file then has."""
+    gateway = "gateway-wiki/magpied-gateway.conf"
+    for name, old, new, line, other, want in (
+        ("node/magpie.conf", "port =", "cluster-port = 7\nport =", "--team wiki", gateway, "1:7,"),
+        ("node/magpie.conf", "port =", "cluster_name = a\nport =", "--team wiki", gateway, '"a"'),
+        ("gateway-shop/magpied-gateway.conf", "= shop:", '= "shop:*"', "--sessions shop=s:",
+         "node/pools", "prefix=shop:%2As: "),
+        ("node/users", "admin:", "#admin:old\nadmin: #", "--witness N9@b", "witness/password", " #"),
+        ("node/pools", "default reserve", "default\u00a0near=2s readers=shop reserve", "--team a=x",
+         "node/pools", "a prefix=x near=2s readers=shop reserve=15% users=a,default\n"),
+        ("node/pools", "users=default\n", "users=default\ndefault.x prefix=xusers= users=default\n",
+         "--team a=x", "node/pools", "prefix=xusers= users=a,default\n"),
+    ):
+        with Site() as site:
+            site.init("N1@a N2@a --team default --team shop")
+            edit(site.cache / name, old, new)
+            said = site.init(line)[1]
+            tap.ok(want in files(site.cache).get(other, ""), repr(new), said)
+
+
+def line_that_the_daemon_refuses_is_an_error():
+    with Site() as site:
+        site.init("N1")
+        edit(site.cache / "node/magpie.conf", "tls = yes", "tls = perhaps")
+        for code, said in site.init("N2"), site.install("node", "m", NET + "1"):
+            tap.ok(code == 2 and "magpie.conf: line 7: tls" in said, "it is named", said)
+
+
+def reserves(site):
+    """Returns the reserve of each pool, in percent."""
+    text = (site.cache / "node/pools").read_text()
+    return {name: float(share) for name, share in re.findall(r"^(\S+) .*reserve=(\S+)%", text, re.M)}
+
+
+def teams_get_equal_reserves_up_to_the_limits():
+    with Site() as site:
+        site.init("N1 N2 N3 --team t0 --sessions t0=s:")
+        edit(site.cache / "node/pools", "reserve=15%", "reserve=8%")
+        said = [site.init(f"--team t{n} --sessions t{n}=s:") for n in range(1, 12)]
+        tap.is_([(code, "have shrunk" in text) for code, text in said],
+                [(0, False)] + [(0, True)] * 10, "init says when it lowers reserves")
+        site.init(" ".join(f"--team t{n} --sessions t{n}=s:" for n in range(12, 128)))
+        found = reserves(site)
+        tap.is_((len(found), found.pop("t0")), (256, 8), "256 pools; the edited reserve stays")
+        tap.is_(sorted(set(found.values())), [0.15, 0.225], "all teams get the same")
+        tap.is_(site.ctl("config", "check", "cache/node/pools")[0], 0, "the pools are valid")
+        tap.ok("more than 256 pools" in site.init("--team more")[1], "the limit is named")
+        site.init(" ".join(f"--remove-team t{n}" for n in range(2, 128)))
+        tap.is_(reserves(site), {"t0": 8, "t0.sessions": 10, "t1": 15, "t1.sessions": 10},
+                "the reserves grow back")
+    with Site() as site:
+        tap.is_(site.init("N1 " + " ".join(f"--team t{n}" for n in range(255)))[0], 0, "255 teams")
+        tap.ok("more than 256 users" in site.init("--team more")[1], "admin is a user too")
+    with Site() as site:
+        site.init("N1")
+        edit(site.cache / "node/pools", "15%", "90%")
+        tap.ok("leave no room" in site.init("--team more")[1], "edited reserves take all")
+
+
+def machine_leaves_all_files():
+    """Each row: the first run, the second, the host that leaves, and the seeds afterwards."""
+    for first, second, gone, seeds in (
+        (FIRST, "--replace N1=N4", "N1", "N2 N3 N4"), (PLAIN, "--replace N1=N4", "N1", "N2 N3 N4"),
+        (FIRST, "N4@west --remove N2", "N2", "N1 N3 N4"), ("N1", "--replace N1=a", "N1", "a"),
+        (FIRST, "--replace N9=N8", "N9", "N1 N2 N3"), (FIRST, "--remove N9", "N9", "N1 N2 N3"),
+        ("N1 N11 2001:db8::1", "--remove 2001:db8::1 --remove N1", "2001:db8::1", "N11"),
+    ):
+        with Site() as site:
+            site.init(first)
+            code, said = site.init(second)
+            made, gone = files(site.cache), gone.replace("N", NET)
+            tap.is_((code, [name for name in made if gone in made[name]]), (0, []), second, said)
+            joins = {join for text in made.values() for join in re.findall("join = (.*)", text)}
+            tap.is_(joins, {",".join(f"{host}:{site.port + 10000}"
+                                     for host in seeds.replace("N", NET).split())}, "the seeds")
+            tap.is_(site.init(""), (0, ""), "nothing is left to do")
+    with Site() as site:
+        site.init(FIRST)
+        conf = (site.cache / "gateway-shop/magpied-gateway.conf").read_text()
+        site.init("--replace N3=N4 --replace N9=N8")
+        for role, host, zone in ("node", "4", "west"), ("witness", "8", "third"):
+            site.install(role, role, NET + host)
+            tap.ok(f"zone = {zone}" in files(site.top)[role + "/etc/magpie/magpie.conf"],
+                   f"the new {role} has the zone of the old one")
+        (site.cache / "gateway-shop/magpied-gateway.conf").write_text(conf)
+        tap.is_(site.init("--replace N3=N4"), (0, "wrote cache/gateway-shop/magpied-gateway.conf\n"),
+                "the same command completes an interrupted run")
+        removed = json.loads(site.init("--remove N8 --json")[1])["removed"]
+        tap.ok("cache/witness/node.key" in removed and not (site.cache / "witness").exists(),
+               "the last witness takes its folder along")
+
+
+def team_leaves_and_no_other_gains_its_keys():
+    """Each row: the runs, and the pools afterwards."""
+    shop = "N1 --team shop --team blog --sessions shop=s:"
+    blog, default = "blog prefix=blog: reserve=15% users=blog", "default reserve=15% users=default"
+    both = "N1 --team default --team shop"
+    for runs, want in (
+        ([shop, "--remove-team shop"], [blog]),
+        ([both, "--remove-team shop"], [default, "shop prefix=shop:"]),
+        ([both, "--remove-team shop", "--team shop"],
+         [default, "shop reserve=15% users=shop prefix=shop:"]),
+        ([both + "=x", "--remove-team shop"], [default, "shop prefix=x reserve=15% users=default"]),
+        ([both + "=x", "--remove-team default", ""], ["shop prefix=x reserve=15% users=shop"]),
+        ([shop, "--replace-team shop=new", "--sessions new=t:"],
+         ["new prefix=shop: reserve=15% users=new", blog,
+          "new.sessions prefix=shop:s: level=all reserve=10% users=new",
+          "new.sessions2 prefix=shop:t: level=all reserve=10% users=new"]),
+    ):
+        with Site() as site:
+            said = [site.init(line) for line in runs]
+            made = files(site.cache)
+            tap.is_(([code for code, _ in said if code], made["node/pools"].splitlines()),
+                    ([], want), "; ".join(runs), said)
+            teams = set(",".join(re.findall(r"users=(\S+)", made["node/pools"])).split(","))
+            tap.is_(({path.name for path in site.cache.glob("gateway-*")},
+                     set(re.findall("^(.*):", made["node/users"], re.M))),
+                    ({"gateway-" + team for team in teams}, {"admin", *teams}), "folders and logins")
+
+
 if __name__ == "__main__":
     program_exists()
     tap.run([each_role_has_only_its_secrets, later_runs_only_add,
@@ -289,4 +464,7 @@ if __name__ == "__main__":
              json_names_the_written_files, files_with_crlf_and_a_bom_mean_the_same,
              rotated_key_reaches_the_other_folders, regions_exchange_only_their_peer_files,
              region_keeps_its_second_password, peer_that_does_not_fit_is_refused,
-             only_a_new_region_gets_region_flush])
+             only_a_new_region_gets_region_flush, spelling_of_a_configuration_changes_nothing,
+             edits_reach_new_files, line_that_the_daemon_refuses_is_an_error,
+             teams_get_equal_reserves_up_to_the_limits, machine_leaves_all_files,
+             team_leaves_and_no_other_gains_its_keys])

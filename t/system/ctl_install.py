@@ -4,6 +4,7 @@
 import gzip
 import io
 import os
+import pathlib
 import re
 import shutil
 import socket
@@ -15,8 +16,9 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
+from pages import TOP  # noqa: E402
 from server import program_exists  # noqa: E402
-from setups import NET, Site, files  # noqa: E402
+from setups import NET, Site, edit, files  # noqa: E402
 
 
 def install_keeps_what_the_machine_has():
@@ -185,8 +187,92 @@ def bad_archive_is_refused():
             tap.ok(code == 2 and want in said and not (site.top / "m").exists(), name, said)
 
 
+def second_attempt_is_told_how_to_go_on():
+    """Follows the advice. Each row: the options of the two attempts."""
+    for first, second in ("", ""), ("--plain", ""), ("", "--plain"):
+        with Site() as site:
+            roles = ("node", "m", NET + "1"), ("gateway-default", "g"), ("operator", "o")
+            site.init("N1 " + first)
+            assert not any(site.install(*role)[0] for role in roles)
+            shutil.rmtree(site.cache)
+            site.init("N1 " + second)
+            for role in roles[:: 2 if first else 1]:  # a plain gateway has nothing to lose
+                before = files(site.top)
+                code, said = site.install(*role)
+                tap.ok(code == 2 and files(site.top) == before and "install again" in said,
+                       f"{role[0]}, {first or 'secure'} to {second or 'secure'}: refused", said)
+                paths = re.search(r'rm -rf ([^"]*)', said) or re.search(r"(\S+) is of another", said)
+                assert all(path.startswith(str(site.top)) for path in paths[1].split())
+                subprocess.run(["rm", "-rf", *paths[1].split()], check=True)
+                tap.is_(site.install(*role)[0], 0, "the advice works")
+
+
+def only_a_later_rotation_replaces_a_key():
+    """Each row: the stamp of the machine's file, and whether the folder's stamp 5 replaces it."""
+    with Site() as site:
+        site.init("N1")
+        (site.cache / "node/cluster.keys").write_text("stamp 5\n" + "A" * 43 + "=\n")
+        site.init("")
+        for role, target in ((("gateway-default", "g"), "g/var/lib/magpied-gateway/tenant.keys"),
+                             (("node", "m", NET + "1"), "m/var/lib/magpie/.cluster.keys")):
+            site.install(*role)
+            offered = (site.top / target).read_text()
+            for stamp, replaces in (1, True), (6, False), (0, False):
+                own = re.sub(r"\S{43}=", "B" * 42 + "A=", offered).replace("stamp 5", f"stamp {stamp}")
+                (site.top / target).write_text(own)
+                code, said = site.install(*role)
+                tap.is_((code, (site.top / target).read_text(), "kept" in said),
+                        (0, offered if replaces else own, not replaces), f"{role[0]}: {stamp}")
+
+
+def failed_start_gives_the_reason_and_disables_the_unit():
+    """Scripts stand in for systemd. Its status speaks if the journal has nothing."""
+    with Site() as site:
+        site.init("N1")
+        for role, unit, journal, want in (
+            (("node", "m", NET + "1"), "magpied", "echo port in use", "port in use"),
+            (("gateway-default", "g"), "magpied-gateway", "", "exited with 71"),
+        ):
+            for name, script in ("journalctl", journal), ("systemctl", (
+                    'echo "$@" >> calls; [ $1 != status ] || echo exited with 71; [ $1 != restart ]')):
+                (site.top / name).write_text(f"#!/bin/sh\n{script}\n")
+                (site.top / name).chmod(0o755)
+            code, said = site.install(*role, "--start", PATH=f"{site.top}:/usr/bin:/bin")
+            tap.ok(code == 3 and want in said and "is now disabled" in said, want, said)
+            tap.is_((site.top / "calls").read_text().splitlines()[-1], "disable --now " + unit, unit)
+
+
+def file_of_the_package_is_no_edit():
+    """Also where the folder has another value."""
+    with Site() as site:
+        site.init("N1")
+        edit(site.cache / "gateway-default/magpied-gateway.conf", "threads = 1", "threads = 4")
+        (site.top / "g/etc/magpie").mkdir(parents=True)
+        shutil.copy(TOP + "/systemd/magpied-gateway.conf", site.top / "g/etc/magpie")
+        tap.is_(site.install("gateway-default", "g")[0], 0, "install replaces it")
+
+
+def purge_removes_what_install_wrote():
+    """Runs the package's script below another root."""
+    with Site() as site:
+        site.init("N1 --sessions s: --region eu=h:1")
+        (site.top / "m/etc/magpie").mkdir(parents=True)
+        for name in "magpie.conf", "mine.conf":
+            (site.top / "m/etc/magpie" / name).write_text("listen = 127.0.0.1\n")
+        assert site.install("node", "m", NET + "1")[0] == site.install("gateway-default", "m")[0] == 0
+        script = pathlib.Path(TOP, "debian/magpied.postrm").read_text()
+        assert not re.search(r'[ "]/(var|run|etc)/', script), "it would leave its root"
+        for action, want in ("remove", sorted(files(site.top / "m"))), ("purge", ["etc/magpie/mine.conf"]):
+            subprocess.run(["sh", "-c", script, "postrm", action], check=True,
+                           env={"PATH": os.defpath, "DPKG_ROOT": str(site.top / "m")})
+            tap.is_(sorted(files(site.top / "m")), want, action)
+
+
 if __name__ == "__main__":
     program_exists()
     tap.run([install_keeps_what_the_machine_has, install_reads_tar_and_starts_the_unit,
              own_address_is_found_if_one_machine_has_it, each_tar_format_gives_the_same_files,
-             node_leaves_memcached_its_memory, bad_archive_is_refused])
+             node_leaves_memcached_its_memory, bad_archive_is_refused,
+             second_attempt_is_told_how_to_go_on, only_a_later_rotation_replaces_a_key,
+             failed_start_gives_the_reason_and_disables_the_unit, file_of_the_package_is_no_edit,
+             purge_removes_what_install_wrote])

@@ -1,5 +1,4 @@
 #include "ctl/cli/server_request.h"
-#include "base/lines.h"
 #include "base/num.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/stat_query.h"
@@ -48,19 +47,6 @@ server_request_word(struct slice line, unsigned count)
         (void)slice_take(&line, ' ');
     }
     return slice_before(line, ' ');
-}
-
-bool
-server_request_split(struct slice line, char separator, struct slice *name, struct slice *value)
-{
-    const char *at = line.len > 0 ? memchr(line.ptr, separator, line.len) : NULL;
-
-    if (!at) {
-        return false;
-    }
-    *name = lines_trim(slice_of(line.ptr, (size_t)(at - line.ptr)));
-    *value = lines_trim(slice_from(line, (size_t)(at + 1 - line.ptr)));
-    return true;
 }
 
 err_t

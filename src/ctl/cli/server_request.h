@@ -14,9 +14,6 @@ MUST_CHECK PRINTF(4, 5) err_t server_request_line(struct text_client *l, struct 
                                                   struct err_detail *d, const char *fmt, ...);
 /* Returns the word after count blanks; empty if there is none. */
 struct slice server_request_word(struct slice line, unsigned count);
-/* Splits a line at the first separator, and trims both parts. Returns false if there is none. */
-bool server_request_split(struct slice line, char separator, struct slice *name,
-                          struct slice *value);
 /* Converts an unexpected reply to an error. */
 err_t server_request_refuse(const struct text_client *l, struct slice line, struct err_detail *d);
 /* Sends a line and expects "OK". With --json, prints {"ok":true}. */

@@ -64,6 +64,13 @@ const struct subcommand_option_row subcommand_options[] = {
       "name this region, and the HOST:PORT by which the others reach it" },
     { "peer", 0, "FILE", SUBCOMMAND_REPEATED, 0, "add another region, by its file \"peer\"" },
     { "deletes", 0, "TEAM", SUBCOMMAND_REPEATED, 0, "send this team's deletes to other regions" },
+    { "plain", 0, NULL, SUBCOMMAND_REPEATED, 0, "a new cluster without encryption and logins" },
+    { "remove", 0, "HOST", SUBCOMMAND_REPEATED, 0, "remove a node or a witness" },
+    { "replace", 0, "OLD=NEW", SUBCOMMAND_REPEATED, 0,
+      "put another machine in the place of a node or a witness" },
+    { "remove-team", 0, "NAME", SUBCOMMAND_REPEATED, 0, "remove a team, its login and its key" },
+    { "replace-team", 0, "OLD=NEW", SUBCOMMAND_REPEATED, 0,
+      "give a team another name, login and key; its items stay" },
     { "renew", 0, NULL, SUBCOMMAND_RENEW, 0, "sign the nodes' certificate again" },
     { "start", 0, NULL, SUBCOMMAND_START, 0, "enable and restart the systemd unit" },
     { "help", 'h', NULL, SUBCOMMAND_HELP, 0, "print help" },
@@ -244,7 +251,7 @@ options_read(int argc, char **argv, const struct subcommand *verb, struct subcom
                 return err_set(d, ERR_INVALID, "too many options");
             }
             call->repeated[call->repeated_count].name = o->name;
-            call->repeated[call->repeated_count].value = optarg;
+            call->repeated[call->repeated_count].value = o->value ? optarg : "";
             call->repeated_count++;
         } else if (o->value) {
             memcpy((char *)call + o->at, &optarg, sizeof optarg);

@@ -65,7 +65,7 @@ enum subcommand_option {
      SUBCOMMAND_VERSION | SUBCOMMAND_WAY | SUBCOMMAND_TLS | SUBCOMMAND_INSECURE)
 /* The options from this bit on are newer than abbreviations such as --s, which scripts may use. */
 #define SUBCOMMAND_FIRST_NEWER SUBCOMMAND_REPEATED
-#define SUBCOMMAND_REPEATED_MAX 256
+#define SUBCOMMAND_REPEATED_MAX 1536 /* more than the prefixes and users that pools may have */
 
 /* How a verb uses the server. Only a server that the profile has chosen is replaced or refused. */
 enum subcommand_use {
@@ -157,7 +157,7 @@ extern const struct subcommand_option_row subcommand_options[];
 const struct subcommand *subcommand_find(const struct subcommand *table, const char *name);
 /* True if the verb accepts the option; for NULL, if every verb does. */
 bool subcommand_takes(const struct subcommand *verb, const struct subcommand_option_row *o);
-/* Returns the next value of a repeated option, or NULL. *at starts as 0. */
+/* Returns the next value of a repeated option, or NULL; "" if it takes none. *at starts as 0. */
 const char *subcommand_next_value(const struct subcommand_call *c, const char *name, unsigned *at);
 /* Runs a command line and returns the exit code. argv[0] is the program name. Reorders argv.
  * Prints errors to standard error. */

@@ -10,23 +10,29 @@
 #include "ctl/cli/profile.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/commands/commands.h"
+#include "ctl/setup/conf_text.h"
 #include "ctl/setup/machines.h"
 #include "ctl/setup/memory_share.h"
+#include "ctl/setup/secrets.h"
+#include "ctl/setup/unit_start.h"
+#include "encoding/config_line.h"
 #include "encoding/tar.h"
 #include <pwd.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#define START_MEMBER "systemctl enable magpied && systemctl restart magpied"
-#define START_GATEWAY                                                                              \
-    "systemctl disable --now magpied && systemctl enable magpied-gateway && "                      \
-    "systemctl restart magpied-gateway"
+#define GATEWAY_KEYS    "var/lib/magpied-gateway/tenant.keys"
+/* The settings in the files of the packages. */
+#define PACKAGE_NODE    "listen = 127.0.0.1\n"
+#define PACKAGE_GATEWAY PACKAGE_NODE "threads = 1\nhttp = no\ncluster_commands = no\n"
 
 struct install {
     struct file_set files; /* of this machine */
     const char *source;    /* the role's folder, or "-" for the archive */
     struct buf archive;
-    const char *etc; /* the directory for configurations, relative to the root */
+    const char *etc;  /* the directory for configurations, relative to the root */
+    const char *cure; /* how to start anew on a machine that has another cluster's files */
+    bool is_plain;    /* the source has no secrets */
 };
 
 /* Returns a file of the source, or NULL. The paths of an archive never reach the file system. */
@@ -112,16 +118,29 @@ file_install(struct install *in, const char *name, enum file_set_access access)
     text_install(in, name, source_need(in, name), access);
 }
 
-/* True if each setting of old is in text too, or is the one that the packages install. */
 static bool
-conf_is_replaceable(struct file_set *s, const char *old, const char *text)
+conf_has(const char *text, const struct config_line *wanted)
 {
-    for (struct slice rest = slice_of(old, strlen(old)); rest.len > 0;) {
-        const char *line = file_set_copy(s, lines_trim(lines_take(&rest)));
-        bool is_setting = line[0] != '\0' && line[0] != '#';
+    struct config_line line;
 
-        if (is_setting && strcmp(line, "listen = 127.0.0.1") != 0 &&
-            !file_set_has_line(text, line)) {
+    for (struct slice rest = file_set_slice(text); rest.len > 0;) {
+        if (!config_line_parse(lines_take(&rest), CONFIG_LINE_ANYWHERE, &line, NULL) &&
+            config_line_is_name(line.name, wanted->name) && slice_eq(line.value, wanted->value)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* True if each setting of old is in text too, or in the file of the package. */
+static bool
+conf_is_replaceable(const char *old, const char *text, const char *package)
+{
+    struct config_line line;
+
+    for (struct slice rest = file_set_slice(old); rest.len > 0;) {
+        if (config_line_parse(lines_take(&rest), CONFIG_LINE_ANYWHERE, &line, NULL) ||
+            (line.entry.len > 0 && !conf_has(text, &line) && !conf_has(package, &line))) {
             return false;
         }
     }
@@ -130,20 +149,49 @@ conf_is_replaceable(struct file_set *s, const char *old, const char *text)
 
 /* Installs a configuration. The first run replaces that of a package, and saves it as NAME.old. */
 static void
-conf_install(struct install *in, const char *name, const char *text)
+conf_install(struct install *in, const char *name, const char *text, const char *package)
 {
     struct file_set *s = &in->files;
     const char *target = file_set_text(s, "%s/%s", in->etc, name), *old = file_set_get(s, target);
     bool is_first_run = !file_set_get(s, record_name(in, name));
 
-    if (is_first_run && old && strcmp(old, text) != 0 && conf_is_replaceable(s, old, text)) {
+    if (is_first_run && old && strcmp(old, text) != 0 && conf_is_replaceable(old, text, package)) {
         file_set_put(s, file_set_text(s, "%s.old", target), old, FILE_SET_PRIVATE);
         file_set_put(s, target, text, FILE_SET_PUBLIC);
     }
     text_install(in, name, text, FILE_SET_PUBLIC);
 }
 
-/* The service rewrites its key file at each rotation, so that file is never replaced. */
+static void
+other_cluster_fail(struct install *in, const char *name)
+{
+    file_set_fail(&in->files, "%s/%s is of another cluster; %s", in->files.root, name, in->cure);
+}
+
+/* Decides between two different key files. The service rewrites its file at each rotation, so only
+ * a later rotation replaces it. A file without a stamp may have replaced a stolen key. */
+static void
+keys_choose(struct install *in, const char *target, const char *text, usec_t own, usec_t offered)
+{
+    struct file_set *s = &in->files;
+    const char *why = own > offered
+                          ? "the folder's keys are outdated, so a new machine cannot join: copy a "
+                            "node's key file to node/cluster.keys, and run init again"
+                          : "it was made by hand";
+
+    if (own > 0 && offered > own) {
+        file_set_put(s, target, text, FILE_SET_STATE);
+    } else if (own > 0 && offered == own) {
+        other_cluster_fail(in, target);
+    } else {
+        file_set_notify(s,
+                        file_set_text(s,
+                                      "kept %s/%s; %s. If the folder is of a new cluster, or the "
+                                      "service cannot join, remove this file and install again",
+                                      s->root, target, why));
+    }
+}
+
 static void
 keys_install(struct install *in, const char *name, const char *target)
 {
@@ -151,37 +199,43 @@ keys_install(struct install *in, const char *name, const char *target)
     const char *text = source_need(in, name), *present = file_set_get(s, target);
     struct keyring offered = { 0 }, own = { 0 };
 
-    if (keyring_parse(slice_of(text, strlen(text)), &offered, NULL)) {
+    if (keyring_parse(file_set_slice(text), &offered, NULL)) {
         file_set_fail(s, "%s is not a key file", name);
     } else if (!present) {
         file_set_put(s, target, text, FILE_SET_STATE);
-    } else if (keyring_parse(slice_of(present, strlen(present)), &own, NULL)) {
+    } else if (keyring_parse(file_set_slice(present), &own, NULL)) {
         file_set_fail(s, "%s/%s is not a key file; move it away", s->root, target);
     } else if (own.tenant[0] != '\0' && strcmp(own.tenant, offered.tenant) != 0) {
-        file_set_fail(s, "%s/%s is of another team", s->root, target);
+        file_set_fail(s, "%s/%s is of another team; %s", s->root, target, in->cure);
     } else if (keyring_digest(&own) != keyring_digest(&offered)) {
-        fprintf(stderr, "magpiectl: kept %s/%s; %s\n", s->root, target,
-                own.stamp > offered.stamp
-                    ? "the folder's keys are outdated, so a new machine cannot join: copy a node's "
-                      "key file to node/cluster.keys, and run init again"
-                    : "the folder has other keys: if the service cannot join, remove this file "
-                      "and install again");
+        keys_choose(in, target, text, own.stamp, offered.stamp);
     }
+}
+
+/* True if an earlier run has installed another cluster. ca is NULL for a plain one. */
+static bool
+has_other_cluster(struct install *in, const char *ca)
+{
+    const char *earlier = file_set_get(&in->files, record_name(in, "ca.pem"));
+
+    if (!earlier) {
+        return ca && file_set_get(&in->files, record_name(in, PROFILE_NAME));
+    }
+    /* While a CA is replaced, one of the two files has both certificates. */
+    return !ca || (!strstr(earlier, ca) && !strstr(ca, earlier));
 }
 
 static void
 profile_install(struct install *in)
 {
-    const char *earlier = file_set_get(&in->files, record_name(in, "ca.pem"));
-    const char *ca = source_need(in, "ca.pem");
-
-    /* While a CA is replaced, one of the two files has both certificates. */
-    if (earlier && !strstr(earlier, ca) && !strstr(ca, earlier)) {
-        file_set_fail(&in->files, "%s/%s is of another cluster", in->files.root, in->etc);
+    if (has_other_cluster(in, in->is_plain ? NULL : source_need(in, "ca.pem"))) {
+        other_cluster_fail(in, in->etc);
     }
-    file_install(in, "ca.pem", FILE_SET_PUBLIC);
-    file_install(in, "password", FILE_SET_PRIVATE);
-    conf_install(in, PROFILE_NAME, source_need(in, PROFILE_NAME));
+    if (!in->is_plain) {
+        file_install(in, "ca.pem", FILE_SET_PUBLIC);
+        file_install(in, "password", FILE_SET_PRIVATE);
+    }
+    conf_install(in, PROFILE_NAME, source_need(in, PROFILE_NAME), "");
 }
 
 /* Installs a node or a witness. host is NULL if it was not given. */
@@ -190,7 +244,7 @@ member_install(struct install *in, const char *conf, const char *host)
 {
     struct file_set *s = &in->files;
     enum machine_role role =
-        file_set_value(s, conf, "witness", '=') ? MACHINE_WITNESS : MACHINE_NODE;
+        conf_text_parse(s, "magpie.conf", conf)->cluster.witness ? MACHINE_WITNESS : MACHINE_NODE;
     struct machines all = { 0 };
 
     machines_parse(&all, s, source_need(in, "machines"));
@@ -201,12 +255,18 @@ member_install(struct install *in, const char *conf, const char *host)
                       machines_role_name(role));
         return;
     }
+    in->cure = file_set_text(s,
+                             "to delete this node with its data, run \"systemctl stop magpied; "
+                             "rm -rf %s/etc/magpie %s/var/lib/magpie\", and install again",
+                             s->root, s->root);
     profile_install(in);
-    keys_install(in, "cluster.keys", "var/lib/magpie/.cluster.keys");
-    file_install(in, "node.key", FILE_SET_SERVICE);
-    file_install(in, "node.pem", FILE_SET_PUBLIC);
-    file_install(in, "users", FILE_SET_SERVICE);
-    if (file_set_value(s, conf, "pools_file", '=')) {
+    if (!in->is_plain) {
+        keys_install(in, "cluster.keys", "var/lib/magpie/.cluster.keys");
+        file_install(in, "node.key", FILE_SET_SERVICE);
+        file_install(in, "node.pem", FILE_SET_PUBLIC);
+        file_install(in, "users", FILE_SET_SERVICE);
+    }
+    if (conf_text_value(s, conf, SETTING_pools_file)) {
         file_install(in, "pools", FILE_SET_PUBLIC);
     }
     if (source_find(in, "region.password")) {
@@ -217,19 +277,27 @@ member_install(struct install *in, const char *conf, const char *host)
     if (own->zone) {
         conf = file_set_text(s, "zone = %s\n%s", own->zone, conf);
     }
-    conf_install(in, "magpie.conf", file_set_text(s, "host = %s\n%s", own->host, conf));
+    conf_install(in, "magpie.conf", file_set_text(s, "host = %s\n%s", own->host, conf),
+                 PACKAGE_NODE);
 }
 
 static void
 gateway_install(struct install *in, const char *conf, bool starts)
 {
     struct file_set *s = &in->files;
+    const char *node_conf = starts ? file_set_get(s, "etc/magpie/magpie.conf") : NULL;
 
-    if (starts && file_set_value(s, file_set_get(s, "etc/magpie/magpie.conf"), "join", '=')) {
+    (void)conf_text_parse(s, "magpied-gateway.conf", conf);
+    if (conf_text_value(s, node_conf, SETTING_join)) {
         file_set_fail(s, "--start would stop this machine's node; leave it out");
     }
-    keys_install(in, "tenant.keys", "var/lib/magpied-gateway/tenant.keys");
-    conf_install(in, "magpied-gateway.conf", conf);
+    in->cure = "to change this gateway, remove that file, and install again with --start";
+    if (!in->is_plain) {
+        keys_install(in, "tenant.keys", GATEWAY_KEYS);
+    } else if (file_set_get(s, GATEWAY_KEYS)) {
+        other_cluster_fail(in, GATEWAY_KEYS);
+    }
+    conf_install(in, "magpied-gateway.conf", conf, PACKAGE_GATEWAY);
 }
 
 /* Installs the profile for the user that runs this program. */
@@ -244,6 +312,8 @@ operator_install(struct install *in)
         return;
     }
     in->etc = file_set_text(&in->files, "%s", folder + 1);
+    in->cure = "remove that directory and install again, or keep both clusters: set "
+               "MAGPIECTL_PROFILE to the path of the new folder's " PROFILE_NAME;
     profile_install(in);
 }
 
@@ -251,7 +321,7 @@ err_t
 cmd_install_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     const struct passwd *service = geteuid() == 0 ? getpwnam("magpie") : NULL;
-    const char *root = getenv("DESTDIR"), *start_command = NULL;
+    const char *root = getenv("DESTDIR");
     struct install in = { .source = c->argv[0], .etc = "etc/magpie" };
     bool starts = (c->given & SUBCOMMAND_START) != 0;
 
@@ -264,25 +334,24 @@ cmd_install_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
     }
     const char *member_conf = source_find(&in, "magpie.conf");
     const char *gateway_conf = source_find(&in, "magpied-gateway.conf");
+    bool has_service = member_conf || gateway_conf;
 
+    in.is_plain = source_find(&in, SECRETS_PLAIN) != NULL;
     if (member_conf) {
         member_install(&in, member_conf, c->argc > 1 ? c->argv[1] : NULL);
-        start_command = START_MEMBER;
     } else if (gateway_conf) {
         gateway_install(&in, gateway_conf, starts);
-        start_command = START_GATEWAY;
     } else {
         operator_install(&in);
     }
-    if (start_command && !service && in.files.root[0] == '\0') {
+    if (has_service && !service && in.files.root[0] == '\0') {
         file_set_fail(&in.files, "run this as root, on a machine that has the user magpie");
     }
     err_t e = file_set_commit(&in.files, (c->given & SUBCOMMAND_JSON) != 0);
 
     buf_free(&in.archive);
-    /* NOLINTNEXTLINE(cert-env33-c): the command is a constant */
-    if (!e && starts && start_command && system(start_command) != 0) {
-        return err_set(d, ERR_IO, "failed: %s", start_command);
+    if (!e && starts && has_service) {
+        return unit_start(member_conf ? UNIT_START_MEMBER : UNIT_START_GATEWAY, d);
     }
     return e;
 }

@@ -131,7 +131,7 @@ const struct subcommand command_table_rows[] = {
 
     { "init", "Settings", 1, INT_MAX, SUBCOMMAND_REPEATED | SUBCOMMAND_PORT | SUBCOMMAND_RENEW,
       USE_NO_PROFILE, WORDS_FILE, " DIR [HOST[@ZONE]]... [OPTION]...",
-      "write a secure cluster's files, one folder for each role, or add to them", cmd_init_run },
+      "write a cluster's files, one folder for each role, or change them", cmd_init_run },
     { "install", "Settings", 1, 2, SUBCOMMAND_START, USE_NO_PROFILE, WORDS_FILE,
       " DIR [HOST] [--start]",
       "put a folder of init into place on this machine; \"-\" reads tar", cmd_install_run },

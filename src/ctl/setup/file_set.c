@@ -11,7 +11,8 @@
 #include <unistd.h>
 
 struct change {
-    const char *name, *text;
+    const char *name;
+    const char *text; /* NULL: the file is removed */
     enum file_set_access access;
 };
 
@@ -58,6 +59,37 @@ const char *
 file_set_copy(struct file_set *s, struct slice bytes)
 {
     return file_set_text(s, "%.*s", (int)bytes.len, bytes.len > 0 ? bytes.ptr : "");
+}
+
+const char *
+file_set_splice(struct file_set *s, const char *text, struct slice part, const char *other)
+{
+    return file_set_text(s, "%.*s%s%s", (int)(part.ptr - text), text, other, part.ptr + part.len);
+}
+
+const char *
+file_set_cut_line(struct file_set *s, const char *text, struct slice part)
+{
+    const char *start = part.ptr;
+
+    while (start > text && start[-1] != '\n') {
+        start--;
+    }
+    size_t len = strcspn(start, "\n");
+
+    return file_set_splice(s, text, slice_of(start, len + (start[len] == '\n')), "");
+}
+
+struct slice
+file_set_slice(const char *text)
+{
+    return text ? slice_of(text, strlen(text)) : SLICE("");
+}
+
+void
+file_set_notify(struct file_set *s, const char *notice)
+{
+    s->notices = file_set_text(s, "%smagpiectl: %s\n", s->notices ? s->notices : "", notice);
 }
 
 const char *
@@ -155,46 +187,15 @@ file_set_append(struct file_set *s, const char *name, const char *line)
 }
 
 void
-file_set_assign(struct file_set *s, const char *name, const char *key, const char *value)
+file_set_remove(struct file_set *s, const char *name)
 {
-    const char *text = file_set_create(s, name, "");
+    struct change *earlier = change_find(s, name), next = { name, NULL, FILE_SET_PRIVATE };
 
-    for (struct slice rest = slice_of(text, strlen(text)); rest.len > 0;) {
-        struct slice line = lines_take(&rest), found, old;
-
-        if (server_request_split(line, '=', &found, &old) && slice_is(found, key)) {
-            text = file_set_text(s, "%.*s%s = %s%s", (int)(line.ptr - text), text, key, value,
-                                 line.ptr + line.len);
-            file_set_put(s, name, text, FILE_SET_PRIVATE);
-            return;
-        }
+    if (earlier) {
+        earlier->text = NULL;
+    } else if (file_set_get(s, name) && !array_append(&s->changes, &next, sizeof next)) {
+        errno_fail(s, name);
     }
-    file_set_append(s, name, file_set_text(s, "%s = %s", key, value));
-}
-
-const char *
-file_set_value(struct file_set *s, const char *text, const char *key, char separator)
-{
-    for (struct slice rest = slice_of(text, text ? strlen(text) : 0); rest.len > 0;) {
-        struct slice name, value;
-
-        if (server_request_split(lines_take(&rest), separator, &name, &value) &&
-            slice_is(name, key)) {
-            return file_set_copy(s, value);
-        }
-    }
-    return NULL;
-}
-
-bool
-file_set_has_line(const char *text, const char *line)
-{
-    for (struct slice rest = slice_of(text, strlen(text)); rest.len > 0;) {
-        if (slice_is(lines_trim(lines_take(&rest)), line)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 /* Creates the missing directories above a file. */
@@ -253,37 +254,103 @@ change_write(struct file_set *s, const struct change *c, const char *path)
     close(fd);
 }
 
-/* After an error, the output still names the files that were written before it. */
+static void
+change_remove(struct file_set *s, const char *path)
+{
+    if (unlink(path) != 0 && errno != ENOENT) {
+        errno_fail(s, path);
+    }
+    /* This fails unless the directory is empty. */
+    (void)rmdir(file_set_copy(s, slice_of(path, (size_t)(strrchr(path, '/') - path))));
+}
+
+static const char *
+change_path(struct file_set *s, const struct change *c)
+{
+    return file_set_text(s, "%s/%s", s->root, c->name);
+}
+
+/* Returns the number of changes that have succeeded. */
+static size_t
+changes_apply(struct file_set *s)
+{
+    const struct change *changes = s->changes.items;
+
+    for (size_t i = 0; i < s->changes.count; i++) {
+        const char *path = change_path(s, &changes[i]);
+
+        if (!s->error && !changes[i].text) {
+            change_remove(s, path);
+        } else if (!s->error) {
+            folders_create(s, path, changes[i].access);
+        }
+        if (!s->error && changes[i].text) {
+            change_write(s, &changes[i], path);
+        }
+        if (s->error) {
+            return i;
+        }
+    }
+    return s->changes.count;
+}
+
+/* Prints the written or the removed files among the first changes. out is NULL for lines. */
+static void
+changes_print(struct file_set *s, size_t count, bool removed, struct output *out)
+{
+    const struct change *changes = s->changes.items;
+
+    for (size_t i = 0; i < count; i++) {
+        if (changes[i].access == FILE_SET_RECORD || (changes[i].text == NULL) != removed) {
+            continue;
+        }
+        if (out) {
+            json_put_text(&out->json, NULL, change_path(s, &changes[i]));
+        } else {
+            printf("%s %s\n", removed ? "removed" : "wrote", change_path(s, &changes[i]));
+        }
+    }
+}
+
+static void
+changes_print_json(struct file_set *s, size_t count)
+{
+    const struct change *changes = s->changes.items;
+    bool has_removed = false;
+    struct output out;
+
+    for (size_t i = 0; i < count; i++) {
+        has_removed |= !changes[i].text;
+    }
+    output_begin(&out);
+    json_open(&out.json, "files", '[');
+    changes_print(s, count, false, &out);
+    json_close(&out.json, ']');
+    if (has_removed) {
+        json_open(&out.json, "removed", '[');
+        changes_print(s, count, true, &out);
+        json_close(&out.json, ']');
+    }
+    if (output_end(&out, NULL)) {
+        errno_fail(s, "standard output");
+    }
+}
+
+/* After an error, the output still names the files that were changed before it. */
 static void
 changes_write(struct file_set *s, bool as_json)
 {
-    const struct change *changes = s->changes.items;
-    struct output out;
+    size_t count = changes_apply(s);
 
-    output_begin(&out);
-    json_open(&out.json, "files", '[');
-    for (size_t i = 0; !s->error && i < s->changes.count; i++) {
-        const char *path = file_set_text(s, "%s/%s", s->root, changes[i].name);
-
-        if (!s->error) {
-            folders_create(s, path, changes[i].access);
-        }
-        if (!s->error) {
-            change_write(s, &changes[i], path);
-        }
-        if (s->error || changes[i].access == FILE_SET_RECORD) {
-            continue;
-        }
-        json_put_text(&out.json, NULL, path);
-        if (!as_json) {
-            printf("wrote %s\n", path);
-        }
+    if (as_json) {
+        changes_print_json(s, count);
+    } else {
+        changes_print(s, count, false, NULL);
+        changes_print(s, count, true, NULL);
     }
-    json_close(&out.json, ']');
-    if (!as_json) {
-        buf_free(&out.text);
-    } else if (output_end(&out, NULL)) {
-        errno_fail(s, "standard output");
+    (void)fflush(stdout); /* before any notice or error; the caller checks the stream */
+    if (!s->error && s->notices) {
+        fputs(s->notices, stderr);
     }
 }
 

@@ -30,14 +30,24 @@ struct file_set {
     struct err_detail *d;
     err_t error;
     struct array texts, changes;
+    const char *notices;
 };
 
 /* Records an error of the user's input, unless there is an earlier error. */
 PRINTF(2, 3) void file_set_fail(struct file_set *s, const char *fmt, ...);
+/* Adds a line for standard error, which only a successful commit prints. */
+void file_set_notify(struct file_set *s, const char *notice);
 /* Formats a text. Returns "" if out of memory. */
 PRINTF(2, 3) const char *file_set_text(struct file_set *s, const char *fmt, ...);
 /* Copies a slice as a text. */
 const char *file_set_copy(struct file_set *s, struct slice bytes);
+/* Returns the text with another one in place of part, which points into it. */
+const char *file_set_splice(struct file_set *s, const char *text, struct slice part,
+                            const char *other);
+/* Returns the text without the line that part points into. */
+const char *file_set_cut_line(struct file_set *s, const char *text, struct slice part);
+/* Returns the bytes of a text, which may be NULL. */
+struct slice file_set_slice(const char *text);
 
 /* These three return NULL if the file does not exist, and after an error. */
 /* Converts the bytes of a file to a text. path is for error messages. */
@@ -54,14 +64,9 @@ void file_set_put(struct file_set *s, const char *name, const char *text,
 const char *file_set_create(struct file_set *s, const char *name, const char *text);
 /* Appends a line to a file, which may be new. */
 void file_set_append(struct file_set *s, const char *name, const char *line);
-/* Changes the first line like "KEY = VALUE" in a file, or appends one. */
-void file_set_assign(struct file_set *s, const char *name, const char *key, const char *value);
+/* Removes a file if it exists, and its directory once that is empty. Stores the pointer. */
+void file_set_remove(struct file_set *s, const char *name);
 
-/* Returns the value of the first line like "KEY = VALUE", or NULL. text may be NULL. */
-const char *file_set_value(struct file_set *s, const char *text, const char *key, char separator);
-/* True if the text has this line, apart from outer blanks. */
-bool file_set_has_line(const char *text, const char *line);
-
-/* Replaces each changed file atomically, in the order of the first changes. Prints their paths,
- * as lines or as JSON. Frees the set's memory, also after an error. */
+/* Replaces or removes each changed file atomically, in the order of the first changes. Prints their
+ * paths, as lines or as JSON, and the notices. Frees the set's memory, also after an error. */
 MUST_CHECK err_t file_set_commit(struct file_set *s, bool as_json);

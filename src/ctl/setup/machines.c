@@ -1,5 +1,6 @@
 #include "ctl/setup/machines.h"
 #include "base/lines.h"
+#include "encoding/config_line.h"
 #include "net/sockaddr.h"
 #include <ifaddrs.h>
 #include <strings.h>
@@ -67,25 +68,30 @@ machine_append(struct machines *all, struct file_set *s, struct machine m, const
     all->node_count += m.role == MACHINE_NODE;
 }
 
-/* Consumes the next word. Returns NULL at the end of the line, and at a comment. */
-static const char *
-word_take(struct file_set *s, const char **line)
+/* Consumes a line, and returns it without its comment. */
+static struct slice
+line_take(struct slice *text)
 {
-    const char *start = *line + strspn(*line, " \t");
-    size_t len = strcspn(start, " \t#");
+    return slice_before(lines_take(text), '#');
+}
 
-    *line = start + len;
-    return len > 0 ? file_set_copy(s, slice_of(start, len)) : NULL;
+/* Consumes the next word. Returns NULL at the end of the line. */
+static const char *
+word_take(struct file_set *s, struct slice *line)
+{
+    struct slice word = config_line_take_word(line);
+
+    return word.len > 0 ? file_set_copy(s, word) : NULL;
 }
 
 void
 machines_parse(struct machines *all, struct file_set *s, const char *text)
 {
-    struct slice rest = slice_of(text, text ? strlen(text) : 0);
+    struct slice rest = file_set_slice(text);
 
     for (unsigned number = 1; rest.len > 0; number++) {
         const char *source = file_set_text(s, "machines, line %u", number);
-        const char *line = file_set_copy(s, lines_take(&rest));
+        struct slice line = line_take(&rest);
         const char *host = word_take(s, &line);
         const char *role = word_take(s, &line);
         const char *zone = word_take(s, &line);
@@ -118,6 +124,25 @@ machines_add(struct machines *all, struct file_set *s, const char *word, enum ma
     }
     machine_append(all, s, (struct machine){ host, zone, role }, word);
     file_set_append(s, "node/machines", zone ? file_set_text(s, "%s %s", line, zone) : line);
+}
+
+bool
+machines_remove(struct machines *all, struct file_set *s, const char *host)
+{
+    const char *text = file_set_get(s, "node/machines");
+
+    for (struct slice rest = file_set_slice(text); rest.len > 0;) {
+        struct slice line = line_take(&rest), word = config_line_take_word(&line);
+
+        if (word.len > 0 && slice_is(word, host)) {
+            text = file_set_cut_line(s, text, word);
+            file_set_put(s, "node/machines", text, FILE_SET_PRIVATE);
+            all->count = all->node_count = 0;
+            machines_parse(all, s, text);
+            return true;
+        }
+    }
+    return false;
 }
 
 const struct machine *
@@ -169,7 +194,7 @@ machines_find_own(const struct machines *all, enum machine_role role)
 }
 
 const char *
-machines_address(struct file_set *s, const struct machine *m, unsigned port)
+machines_address(struct file_set *s, const char *host, unsigned port)
 {
-    return file_set_text(s, strchr(m->host, ':') ? "[%s]:%u" : "%s:%u", m->host, port);
+    return file_set_text(s, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
 }

@@ -7,7 +7,8 @@
 #pragma once
 #include "ctl/setup/file_set.h"
 
-#define MACHINES_MAX 1024
+#define MACHINES_MAX       1024
+#define MACHINES_SEEDS_MAX 7 /* nodes that init puts into join */
 
 enum machine_role { MACHINE_NODE, MACHINE_WITNESS };
 
@@ -21,6 +22,7 @@ struct machine {
 struct machines {
     struct machine machine[MACHINES_MAX];
     unsigned count, node_count;
+    unsigned port, cluster_port; /* of the nodes; only init sets them */
 };
 
 /* Returns "node" or "witness". */
@@ -32,10 +34,12 @@ void machines_parse(struct machines *all, struct file_set *s, const char *text);
 /* Adds HOST or HOST@ZONE to the list and to the file node/machines, unless it is there. */
 void machines_add(struct machines *all, struct file_set *s, const char *word,
                   enum machine_role role);
+/* Removes a host from the list and from that file. Returns false if it is not listed. */
+bool machines_remove(struct machines *all, struct file_set *s, const char *host);
 /* Returns NULL if no machine has this host. */
 const struct machine *machines_find(const struct machines *all, const char *host);
 /* Returns the machine of this role that has an address of a local interface, or the local host
  * name. Returns NULL unless there is exactly one. Asks no name server. */
 const struct machine *machines_find_own(const struct machines *all, enum machine_role role);
 /* Returns HOST:PORT, or [HOST]:PORT for IPv6. */
-const char *machines_address(struct file_set *s, const struct machine *m, unsigned port);
+const char *machines_address(struct file_set *s, const char *host, unsigned port);

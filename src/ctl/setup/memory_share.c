@@ -1,7 +1,7 @@
 #include "ctl/setup/memory_share.h"
 #include "base/lines.h"
 #include "base/num.h"
-#include "settings/settings.h"
+#include "ctl/setup/conf_text.h"
 
 #include <dirent.h>
 #include <inttypes.h>
@@ -112,33 +112,19 @@ auto_mib(uint64_t machine)
     return settings_memory_auto(bytes) >> MIB_SHIFT;
 }
 
-static const char *
-limit_replace(struct file_set *s, const char *conf, size_t mib)
-{
-    const char *result = "";
-
-    for (struct slice rest = slice_of(conf, strlen(conf)); rest.len > 0;) {
-        const char *line = file_set_copy(s, lines_take(&rest));
-
-        if (file_set_value(s, line, "memory_limit", '=')) {
-            line = file_set_text(s, "memory_limit = %zum  # beside memcached", mib);
-        }
-        result = file_set_text(s, "%s%s\n", result, line);
-    }
-    return result;
-}
-
 const char *
 memory_share_apply(struct file_set *s, const char *conf)
 {
-    const char *value = file_set_value(s, conf, "memory_limit", '=');
+    const char *value = conf_text_value(s, conf, SETTING_memory_limit);
     uint64_t taken = memcached_mib(s->root), total = machine_mib(s->root);
 
     if (!value || strcmp(value, "auto") != 0 || total == 0 || taken == 0) {
         return conf;
     }
-    if (!file_set_value(s, conf, "memory_max", '=')) {
-        conf = file_set_text(s, "memory_max = %" PRIu64 "m  # room to grow\n%s", total, conf);
+    const char *max = file_set_text(s, "%" PRIu64 "m  # room to grow", total);
+
+    if (conf_text_parse(s, "magpie.conf", conf)->store.memory_max == 0) {
+        conf = conf_text_assign(s, conf, SETTING_memory_max, max);
     }
     size_t mib = auto_mib(total > taken ? total - taken : 1);
 
@@ -146,5 +132,6 @@ memory_share_apply(struct file_set *s, const char *conf)
             "magpiectl: memcached takes %" PRIu64 " of %" PRIu64 " MiB, so the node gets %zu MiB; "
             "install again once memcached has stopped\n",
             taken, total, mib);
-    return limit_replace(s, conf, mib);
+    return conf_text_assign(s, conf, SETTING_memory_limit,
+                            file_set_text(s, "%zum  # beside memcached", mib));
 }

@@ -2,20 +2,32 @@
 #include "base/lines.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/setup/certificate.h"
+#include "ctl/setup/conf_text.h"
 #include "ctl/setup/secrets.h"
 #include "ctl/setup/teams.h"
+#include "encoding/config_line.h"
 #include "settings/region_list.h"
 
-#define NODE_CONF "node/magpie.conf"
 #define PEER_FILE "peer"
 #define PEM_START "-----BEGIN CERTIFICATE-----"
 
+/* Returns a value of the file peer, or "". A password may have any sign, so it has no comment. */
 static const char *
-value_of(struct file_set *s, const char *text, const char *key)
+value_of(struct file_set *s, const char *text, const char *name)
 {
-    const char *value = file_set_value(s, text, key, '=');
+    struct config_line line;
 
-    return value ? value : "";
+    for (struct slice rest = file_set_slice(text); rest.len > 0;) {
+        err_t e = config_line_parse(lines_take(&rest), CONFIG_LINE_ANYWHERE, &line, NULL);
+
+        if (slice_is(line.name, name) && strcmp(name, "password") == 0) {
+            return file_set_copy(s, line.verbatim);
+        }
+        if (slice_is(line.name, name) && !e) {
+            return file_set_copy(s, line.value);
+        }
+    }
+    return "";
 }
 
 /* Returns the host of HOST:PORT or [V6]:PORT, or NULL if the address is invalid. */
@@ -38,7 +50,7 @@ struct peers_own
 peers_find_own(struct file_set *s, const struct subcommand_call *c)
 {
     const char *file = file_set_get(s, PEER_FILE);
-    const char *earlier = file_set_value(s, file_set_get(s, NODE_CONF), "region", '=');
+    const char *earlier = conf_text_node_value(s, SETTING_region);
     struct peers_own own = { earlier, value_of(s, file, "address"), NULL, !file };
     unsigned at = 0, peer_at = 0, deletes_at = 0;
     const char *word = subcommand_next_value(c, "region", &at);
@@ -71,7 +83,7 @@ peers_find_own(struct file_set *s, const struct subcommand_call *c)
 static void
 list_read(struct file_set *s, const char *own, const char *more, struct region_list *ret)
 {
-    const char *text = value_of(s, file_set_get(s, NODE_CONF), "regions");
+    const char *listed = conf_text_node_value(s, SETTING_regions), *text = listed ? listed : "";
     struct err_detail why;
 
     text = more ? file_set_text(s, "%s%s%s", text, text[0] != '\0' ? "," : "", more) : text;
@@ -102,7 +114,7 @@ list_put(struct file_set *s, const char *own, const char *name, const char *addr
     if (strlen(text) >= SETTINGS_TEXT_MAX) {
         file_set_fail(s, "regions: the addresses are too long together");
     }
-    file_set_assign(s, NODE_CONF, "regions", text);
+    conf_text_node_assign(s, SETTING_regions, text);
     return is_listed;
 }
 
@@ -112,7 +124,7 @@ peer_add(struct file_set *s, const char *own, const char *path, const char *pool
     const char *text = file_set_read(s, path), *ca = text ? strstr(text, PEM_START) : NULL;
     const char *name = value_of(s, text, "name"), *address = value_of(s, text, "address");
     const char *password = value_of(s, text, "password"), *problem = NULL;
-    const char *expected = file_set_value(s, file_set_get(s, "node/users"), REGION_LOGIN, ':');
+    const char *expected = secrets_find_login(s, REGION_LOGIN);
 
     if (!ca || !region_list_is_name(slice_of(name, strlen(name))) || !host_of(s, address) ||
         password[0] == '\0' || !certificate_is_valid(ca)) {
@@ -193,13 +205,13 @@ peers_write(struct file_set *s, const struct peers_own *own, const struct subcom
     if (own->is_new && digest == 0) {
         file_set_fail(s, "--region: no pool would travel; add --sessions or --deletes");
     }
-    if (!file_set_value(s, file_set_get(s, NODE_CONF), "region", '=')) {
-        file_set_assign(s, NODE_CONF, "region", own->name);
-        file_set_assign(s, NODE_CONF, "region_password_file", "/etc/magpie/region.password");
-        file_set_assign(s, NODE_CONF, "region_ca", "/etc/magpie/region-ca.pem");
+    if (!conf_text_node_value(s, SETTING_region)) {
+        conf_text_node_assign(s, SETTING_region, own->name);
+        conf_text_node_assign(s, SETTING_region_password_file, "/etc/magpie/region.password");
+        conf_text_node_assign(s, SETTING_region_ca, "/etc/magpie/region-ca.pem");
         /* Only here: a folder that is a region already keeps the meaning of its flushes. */
-        if (!file_set_value(s, file_set_get(s, NODE_CONF), "region_flush", '=')) {
-            file_set_assign(s, NODE_CONF, "region_flush", "no");
+        if (!conf_text_node_value(s, SETTING_region_flush)) {
+            conf_text_node_assign(s, SETTING_region_flush, "no");
         }
     }
     for (unsigned at = 0; (word = subcommand_next_value(c, "peer", &at));) {

@@ -1,11 +1,36 @@
 #include "ctl/setup/secrets.h"
+#include "base/lines.h"
 #include "crypto/keyring.h"
 #include "ctl/setup/certificate.h"
 #include "net/sockaddr.h"
+#include "settings/login_names.h"
 #include <sys/random.h>
 
 /* Starts a line before our certificates, which lists their names. PEM readers skip that line. */
 #define OWN_MARK "For "
+
+bool
+secrets_is_plain(struct file_set *s)
+{
+    return file_set_get(s, "node/" SECRETS_PLAIN) != NULL;
+}
+
+void
+secrets_mark_plain(struct file_set *s, const char *role)
+{
+    file_set_create(s, file_set_text(s, "%s/" SECRETS_PLAIN, role),
+                    "From magpiectl init --plain: this cluster has no encryption and no logins.\n");
+}
+
+void
+secrets_check_logins(struct file_set *s)
+{
+    struct err_detail why;
+
+    if (login_names_check_file(file_set_slice(file_set_get(s, "node/users")), &why)) {
+        file_set_fail(s, "node/users would be invalid: %.200s", why.text);
+    }
+}
 
 static void
 random_fill(struct file_set *s, void *bytes, size_t len)
@@ -55,10 +80,43 @@ secrets_derive_keys(struct file_set *s, const char *name, const char *team)
     }
 }
 
+/* Returns the first line of a login; empty if there is none. */
+static struct slice
+login_line(const char *users, const char *user)
+{
+    for (struct slice rest = file_set_slice(users); rest.len > 0;) {
+        struct slice line = lines_take(&rest), name = login_names_of_line(line);
+
+        if (name.len > 0 && slice_is(name, user)) {
+            return line;
+        }
+    }
+    return SLICE("");
+}
+
+const char *
+secrets_find_login(struct file_set *s, const char *user)
+{
+    struct slice line = login_line(file_set_get(s, "node/users"), user);
+
+    return line.len > 0 ? file_set_copy(s, slice_from(line, strlen(user) + 1)) : NULL;
+}
+
+void
+secrets_remove_login(struct file_set *s, const char *user)
+{
+    const char *users = file_set_create(s, "node/users", "");
+
+    for (struct slice line; (line = login_line(users, user)).len > 0;) {
+        users = file_set_cut_line(s, users, line);
+    }
+    file_set_put(s, "node/users", users, FILE_SET_PRIVATE);
+}
+
 const char *
 secrets_add_login(struct file_set *s, const char *user)
 {
-    const char *password = file_set_value(s, file_set_get(s, "node/users"), user, ':');
+    const char *password = secrets_find_login(s, user);
     unsigned long long bits[2] = { 0 };
 
     if (!password) {
@@ -98,8 +156,9 @@ certificate_update(struct file_set *s, const struct machines *all, const char *f
     }
     names = front ? name_append(s, names, front) : names;
     const char *mark = file_set_text(s, OWN_MARK "%s", names);
+    struct slice rest = file_set_slice(old);
 
-    if (old && has_ca && !renews && file_set_has_line(old, mark)) {
+    if (has_ca && !renews && slice_is(lines_trim(lines_take(&rest)), mark)) {
         return;
     }
     if (has_ca && !file_set_get(s, "ca.key")) {

@@ -1,105 +1,75 @@
 #include "ctl/setup/teams.h"
 #include "ctl/cli/server_request.h"
+#include "ctl/setup/conf_text.h"
+#include "ctl/setup/reserves.h"
 #include "ctl/setup/secrets.h"
-#include "settings/pools_file.h"
+#include "settings/pools_print.h"
 #include "types/region.h"
 
-#define NAME_LETTERS "abcdefghijklmnopqrstuvwxyz0123456789-_"
-#define BLANKS       " \t\r"
-#define PERCENT      (POOLS_WHOLE / 100)
-#define TEAM_RESERVE (15 * PERCENT)
+#define NAME_LETTERS  "abcdefghijklmnopqrstuvwxyz0123456789-_"
+#define GATEWAY_LINES "listen = 127.0.0.1\nthreads = 1\nhttp = no\ncluster_commands = no\n"
 
-static const struct {
-    const char *name, *level;
-    uint32_t reserve;
-} uses[] = {
-    [TEAMS_SESSIONS] = { "sessions", "all", 10 * PERCENT },
-    [TEAMS_LOCKS] = { "locks", "quorum", 1 * PERCENT },
-};
-
-/* text may be NULL. Returns NULL after an error. The caller frees the result with pools_free(). */
-static struct pools *
-pools_parse(struct file_set *s, const char *text)
+bool
+teams_is_name(const char *team)
 {
-    struct pools_file file = { .text = text ? slice_of(text, strlen(text)) : SLICE("") };
-    struct pools *pools = pools_file_parse(&file);
+    size_t len = strlen(team);
+    bool is_reserved = strcmp(team, "admin") == 0 || strcmp(team, REGION_LOGIN) == 0;
 
-    if (!pools || file.errors > 0) {
-        file_set_fail(s, "node/pools would be invalid: %s", file.first.text);
-        pools_free(pools);
-        return NULL;
-    }
-    return pools;
+    return len > 0 && len <= POOLS_NAME_MAX && strspn(team, NAME_LETTERS) == len &&
+           team[0] != '-' && !is_reserved;
 }
 
-/* True if the file has a line for this pool. */
-static bool
-pool_is_listed(const struct pools *pools, const char *name)
+bool
+teams_has_pool(const char *team, const struct pool *pool)
 {
-    const struct pool *pool = pools_find(pools, slice_of(name, strlen(name)));
+    struct slice owner;
 
-    return pool && pool->line > 0;
+    (void)pools_text_use_of(pool, &owner);
+    return pool->line > 0 && slice_is(owner, team);
 }
 
-/* Appends a pool. It reserves the wanted share, but at most a quarter of what the others leave. */
+/* Appends a pool with a reserve. users is NULL in a plain cluster. */
 static void
-pool_add(struct file_set *s, const struct pools *pools, const char *line_start, const char *team,
-         uint32_t wanted)
+pool_add(struct file_set *s, const char *line_start, const char *users, enum pools_text_use use)
 {
-    uint32_t left = POOLS_RESERVE_MAX;
+    const char *line = file_set_text(s, "%s %s", line_start, reserves_add(s, use));
 
-    for (unsigned id = 0; id < pools->id_count; id++) {
-        left -= pools->pool[id].reserve.share;
-    }
-    uint32_t reserve = wanted < left / 4 ? wanted : left / 4;
-    const char *line =
-        file_set_text(s, "%s reserve=%u%% users=%s", line_start, reserve / PERCENT, team);
-
-    file_set_append(s, "node/pools", line);
+    file_set_append(s, POOLS_TEXT_FILE,
+                    users ? file_set_text(s, "%s users=%s", line, users) : line);
 }
 
-/* Inserts text into the line of a listed pool, after the first `mark` from its name on. */
-static void
-pool_insert(struct file_set *s, const struct pool *pool, const char *mark, const char *more)
+const char *
+teams_conf_name(struct file_set *s, const char *team)
 {
-    const char *text = file_set_create(s, "node/pools", ""), *at = text;
-
-    if (s->error) {
-        return;
-    }
-    for (unsigned line = 1; line < pool->line; line++) {
-        at = strchr(at, '\n') + 1;
-    }
-    at = strstr(strstr(at, pool->name), mark) + strlen(mark);
-    text = file_set_text(s, "%.*s%s%s", (int)(at - text), text, more, at);
-    file_set_put(s, "node/pools", text, FILE_SET_PRIVATE);
+    return file_set_text(s, TEAMS_GATEWAY "%s/magpied-gateway.conf", team);
 }
 
-static bool
-pool_has_user(const struct pools *pools, unsigned id, const char *team)
+const char *
+teams_keys_name(struct file_set *s, const char *team)
 {
-    for (const struct pool_tenant *t = pools->tenant; t < pools->tenant + pools->tenant_count;
-         t++) {
-        if (slice_is(t->name, team)) {
-            return t->right[id] == POOL_RIGHT_WRITE;
-        }
-    }
-    return false;
+    return file_set_text(s, TEAMS_GATEWAY "%s/tenant.keys", team);
 }
 
+/* Frees a printed text, and returns a copy. */
 static const char *
-gateway_conf_name(struct file_set *s, const char *team)
+printed_take(struct file_set *s, struct buf *printed, bool is_complete)
 {
-    return file_set_text(s, "gateway-%s/magpied-gateway.conf", team);
+    const char *text = file_set_copy(s, slice_of(printed->ptr, printed->len));
+
+    if (!is_complete) {
+        file_set_fail(s, "out of memory");
+    }
+    buf_free(printed);
+    return text;
 }
 
 /* True if the team has a gateway, and that adds no prefix. */
 static bool
 keeps_its_keys(struct file_set *s, const char *team)
 {
-    const char *conf = file_set_get(s, gateway_conf_name(s, team));
+    const char *conf = file_set_get(s, teams_conf_name(s, team));
 
-    return conf && !file_set_value(s, conf, "key_prefix", '=');
+    return conf && !conf_text_value(s, conf, SETTING_key_prefix);
 }
 
 /* True if the team has only the prefixes that it has claimed. */
@@ -109,12 +79,18 @@ owns_prefixes(struct file_set *s, const char *team)
     return strcmp(team, TEAMS_DEFAULT) != 0 && keeps_its_keys(s, team);
 }
 
+/* Returns what the team's gateway adds to each key, or a new one will, as the pools spell it. */
 static const char *
 team_prefix(struct file_set *s, const char *team)
 {
-    return strcmp(team, TEAMS_DEFAULT) == 0 || keeps_its_keys(s, team)
-               ? ""
-               : file_set_text(s, "%s:", team);
+    const char *conf = file_set_get(s, teams_conf_name(s, team));
+    struct slice bytes = file_set_slice(conf_text_value(s, conf, SETTING_key_prefix));
+    struct buf word = { 0 };
+
+    if (!conf) {
+        return strcmp(team, TEAMS_DEFAULT) == 0 ? "" : file_set_text(s, "%s:", team);
+    }
+    return printed_take(s, &word, pools_print_word(bytes, &word));
 }
 
 /* Returns the users of a team's new pool. */
@@ -130,7 +106,7 @@ static bool
 pool_is_of_default(const struct pools *pools, unsigned id)
 {
     return strncmp(pools->pool[id].name, TEAMS_DEFAULT ".", strlen(TEAMS_DEFAULT ".")) == 0 &&
-           pool_has_user(pools, id, TEAMS_DEFAULT);
+           pools_text_has_user(pools, id, TEAMS_DEFAULT);
 }
 
 /* True if a team other than "default" has keys with this prefix, apart from those of inner pools.
@@ -152,24 +128,24 @@ prefix_has_team(const struct pools *pools, struct slice bytes)
 
 /* Returns the options that keys keep when they leave the pool "default", each after a blank. */
 static const char *
-options_of_default(struct file_set *s, const struct pools *pools)
+options_of_default(struct file_set *s)
 {
-    const char *text = file_set_create(s, "node/pools", ""), *kept = "";
-    struct slice rest = slice_of(text, strlen(text)), line = SLICE("");
+    struct pools *pools = pools_text_read(s);
+    struct buf options = { 0 };
 
-    for (unsigned number = 0; number < pools->pool[POOLS_DEFAULT].line; number++) {
-        line = slice_take(&rest, '\n');
+    if (!pools) {
+        return "";
     }
-    const char *at = file_set_copy(s, slice_take(&line, '#'));
-
-    for (size_t len; (len = strcspn(at += strspn(at, BLANKS), BLANKS)) > 0; at += len) {
-        struct slice value = slice_of(at, len), name = slice_take(&value, '=');
-
-        if (name.len < len && !slice_is_listed(name, "reserve max users", ' ')) {
-            kept = file_set_text(s, "%s %.*s", kept, (int)len, at);
+    pools->pool[POOLS_DEFAULT].reserve = pools->pool[POOLS_DEFAULT].max = (struct pool_size){ 0 };
+    for (struct pool_tenant *t = pools->tenant; t < pools->tenant + pools->tenant_count; t++) {
+        if (t->right[POOLS_DEFAULT] == POOL_RIGHT_WRITE) {
+            t->right[POOLS_DEFAULT] = POOL_RIGHT_NONE;
         }
     }
-    return kept;
+    bool is_complete = pools_print_options(pools, POOLS_DEFAULT, &options);
+
+    pools_free(pools);
+    return printed_take(s, &options, is_complete);
 }
 
 /* Gives a team the keys with this prefix, and the pools of "default" within it, such as sessions.
@@ -178,11 +154,11 @@ static void
 prefix_claim(struct file_set *s, const struct pools *pools, const char *team, const char *prefix,
              struct slice bytes)
 {
-    const struct pool *own = pools_find(pools, slice_of(team, strlen(team)));
+    const struct pool *own = pools_text_find(pools, team);
     const struct pool_prefix *outer = pools_prefix_of(pools, bytes);
     bool is_given[POOLS_IDS] = { false };
 
-    if (outer && pool_has_user(pools, outer->pool, team)) {
+    if (outer && pools_text_has_user(pools, outer->pool, team)) {
         return;
     }
     if (outer && !(slice_eq(outer->bytes, bytes) && pool_is_of_default(pools, outer->pool) &&
@@ -195,19 +171,19 @@ prefix_claim(struct file_set *s, const struct pools *pools, const char *team, co
          p++) {
         if (slice_starts(p->bytes, bytes) && !is_given[p->pool] &&
             pool_is_of_default(pools, p->pool) && !prefix_has_team(pools, p->bytes)) {
-            pool_insert(s, &pools->pool[p->pool], "users=", file_set_text(s, "%s,", team));
+            pools_text_add_user(s, &pools->pool[p->pool], team);
             is_given[p->pool] = true;
         }
     }
     if (outer) {
         return;
     }
-    if (own && own->line > 0) {
-        pool_insert(s, own, own->name, file_set_text(s, " prefix=%s", prefix));
+    if (own) {
+        pools_text_insert(s, own, file_set_text(s, "prefix=%s", prefix));
     } else {
-        pool_add(s, pools,
-                 file_set_text(s, "%s prefix=%s%s", team, prefix, options_of_default(s, pools)),
-                 users_of(s, team, pool_is_listed(pools, TEAMS_DEFAULT)), TEAM_RESERVE);
+        pool_add(s, file_set_text(s, "%s prefix=%s%s", team, prefix, options_of_default(s)),
+                 users_of(s, team, pools_text_has_user(pools, POOLS_DEFAULT, TEAMS_DEFAULT)),
+                 POOLS_TEXT_TEAM);
     }
 }
 
@@ -218,12 +194,12 @@ own_prefix_add(struct file_set *s, const struct pools *pools, const char *team, 
         strchr(prefix, '#')) {
         file_set_fail(s, "--team %.64s=%.64s: expected TEAM=PREFIX, not default, and no blank or #",
                       team, prefix);
-    } else if (file_set_get(s, gateway_conf_name(s, team)) && !keeps_its_keys(s, team)) {
+    } else if (file_set_get(s, teams_conf_name(s, team)) && !keeps_its_keys(s, team)) {
         file_set_fail(s, "--team %.64s=%.64s: this team's gateway adds a prefix already", team,
                       prefix);
     } else {
         /* The parser decodes the prefix, which may have escapes such as %20. */
-        struct pools *alone = pools_parse(s, file_set_text(s, "%s prefix=%s", team, prefix));
+        struct pools *alone = pools_text_parse(s, file_set_text(s, "%s prefix=%s", team, prefix));
 
         if (alone && alone->prefix_count > 0) {
             prefix_claim(s, pools, team, prefix, alone->prefix[0].bytes);
@@ -232,50 +208,111 @@ own_prefix_add(struct file_set *s, const struct pools *pools, const char *team, 
     }
 }
 
+static bool
+prefix_is_of_team(struct file_set *s, const struct pools *pools, const char *prefix,
+                  const char *team)
+{
+    struct pools *alone = pools_text_parse(s, file_set_text(s, "%s prefix=%s", team, prefix));
+    const struct pool_prefix *outer =
+        alone && alone->prefix_count > 0 ? pools_prefix_of(pools, alone->prefix[0].bytes) : NULL;
+
+    pools_free(alone);
+    return outer && pools_text_has_user(pools, outer->pool, team);
+}
+
+/* A removed team may have left pools. They go to a new team of its name. Returns true if there
+ * were any. */
+static bool
+pools_adopt(struct file_set *s, const char *team)
+{
+    struct pools *old = pools_text_read(s);
+    bool is_tenant = pools_find_tenant(old, file_set_slice(team)) != NULL, has_found = false;
+
+    for (unsigned id = 0; old && !is_tenant && id < old->id_count; id++) {
+        const struct pool *pool = &old->pool[id];
+        struct slice owner;
+
+        if (!teams_has_pool(team, pool)) {
+            continue;
+        }
+        bool has_size = pool->reserve.share || pool->reserve.bytes || pool->max.share;
+        const char *reserve = has_size ? NULL : reserves_add(s, pools_text_use_of(pool, &owner));
+        struct pools *now = pools_text_read(s);
+
+        pool = pools_text_find(now, pool->name);
+        if (pool) {
+            pools_text_add_user(s, pool, team);
+        }
+        if (pool && reserve) {
+            pools_text_insert(s, pool, reserve);
+        }
+        pools_free(now);
+        has_found = true;
+    }
+    pools_free(old);
+    return has_found;
+}
+
 void
-teams_add(struct file_set *s, const char *word, const char *seeds)
+teams_add(struct file_set *s, const char *word, const char *cluster)
 {
     size_t len = strcspn(word, "=");
     const char *team = file_set_copy(s, slice_of(word, len)), *pool = team;
-    const char *conf = file_set_text(
-        s,
-        "# A gateway that gives its clients one team's rights; see magpie.conf(5).\n"
-        "join = %s\nlisten = 127.0.0.1\nthreads = 1\nhttp = no\n"
-        "cluster_commands = no\ncluster_keys = /var/lib/magpied-gateway/tenant.keys\n",
-        seeds);
+    const char *conf =
+        file_set_text(s,
+                      "# A gateway that gives its clients one team's rights; see magpie.conf(5).\n"
+                      "%s" GATEWAY_LINES "cluster_keys = /var/lib/magpied-gateway/tenant.keys\n",
+                      cluster);
 
-    if (len == 0 || len > POOLS_NAME_MAX || strspn(team, NAME_LETTERS) != len || team[0] == '-' ||
-        strcmp(team, "admin") == 0 || strcmp(team, REGION_LOGIN) == 0) {
-        file_set_fail(
-            s, "--team %.64s: a name consists of a-z, 0-9, _ and -, and is not admin or region",
-            team);
+    if (!teams_is_name(team)) {
+        file_set_fail(s, "--team %.64s: " TEAMS_NAME_RULE, team);
         return;
     }
     const char *prefix = word[len] == '=' ? "" : team_prefix(s, team);
-    struct pools *pools = pools_parse(s, file_set_get(s, "node/pools"));
+    bool has_adopted = !file_set_get(s, teams_conf_name(s, team)) && pools_adopt(s, team);
+    struct pools *pools = pools_text_read(s);
 
+    secrets_add_login(s, team);
     if (prefix[0] != '\0') {
         pool = file_set_text(s, "%s prefix=%s", team, prefix);
         conf = file_set_text(s, "%skey_prefix = %s\n", conf, prefix);
     }
-    secrets_add_login(s, team);
     if (pools && word[len] == '=') {
         own_prefix_add(s, pools, team, word + len + 1);
-    } else if (pools && !pool_is_listed(pools, team) && !owns_prefixes(s, team)) {
-        pool_add(s, pools, pool, team, TEAM_RESERVE);
+    } else if (pools && !pools_text_find(pools, team) && !owns_prefixes(s, team)) {
+        pool_add(s, pool, team, POOLS_TEXT_TEAM);
+    } else if (pools && has_adopted && prefix[0] != '\0' &&
+               !prefix_is_of_team(s, pools, prefix, team)) {
+        file_set_fail(s, "--team %s: the pool of that name has another prefix; give TEAM=PREFIX",
+                      team);
     }
     pools_free(pools);
-    secrets_derive_keys(s, file_set_text(s, "gateway-%s/tenant.keys", team), team);
-    file_set_create(s, gateway_conf_name(s, team), conf);
+    secrets_derive_keys(s, teams_keys_name(s, team), team);
+    file_set_create(s, teams_conf_name(s, team), conf);
 }
 
-/* Returns the users of a further pool of a listed team: "default" too, if it shares the first. */
+void
+teams_add_plain(struct file_set *s, const char *cluster)
+{
+    secrets_mark_plain(s, TEAMS_GATEWAY TEAMS_DEFAULT);
+    file_set_create(
+        s, teams_conf_name(s, TEAMS_DEFAULT),
+        file_set_text(s, "# A gateway to a plain cluster; see magpie.conf(5).\n%s" GATEWAY_LINES,
+                      cluster));
+}
+
+/* Returns the users of a further pool of a team: "default" too, if it shares the first. Returns
+ * NULL in a plain cluster. */
 static const char *
 users_within(struct file_set *s, const struct pools *pools, const char *team)
 {
-    const struct pool *own = pools_find(pools, slice_of(team, strlen(team)));
+    const struct pool *own = pools_text_find(pools, team);
 
-    return users_of(s, team, pool_has_user(pools, (unsigned)(own - pools->pool), TEAMS_DEFAULT));
+    if (secrets_is_plain(s) || !own) {
+        return NULL;
+    }
+    return users_of(s, team,
+                    pools_text_has_user(pools, (unsigned)(own - pools->pool), TEAMS_DEFAULT));
 }
 
 /* True if a pool has exactly this prefix, and its name starts with stem. */
@@ -284,7 +321,7 @@ prefix_is_listed(struct file_set *s, const struct pools *pools, const char *pref
                  const char *stem)
 {
     /* The parser decodes the prefix, which may have escapes such as %20. */
-    struct pools *alone = pools_parse(s, file_set_text(s, "%s prefix=%s", stem, prefix));
+    struct pools *alone = pools_text_parse(s, file_set_text(s, "%s prefix=%s", stem, prefix));
     bool is_listed = false;
 
     if (alone && alone->prefix_count > 0) {
@@ -297,42 +334,35 @@ prefix_is_listed(struct file_set *s, const struct pools *pools, const char *pref
     return is_listed;
 }
 
-static bool
-prefix_is_of_team(struct file_set *s, const struct pools *pools, const char *prefix,
-                  const char *team)
-{
-    struct pools *alone = pools_parse(s, file_set_text(s, "%s prefix=%s", team, prefix));
-    const struct pool_prefix *outer =
-        alone && alone->prefix_count > 0 ? pools_prefix_of(pools, alone->prefix[0].bytes) : NULL;
-
-    pools_free(alone);
-    return outer && pool_has_user(pools, outer->pool, team);
-}
-
 bool
-teams_add_prefix(struct file_set *s, const char *word, enum teams_use use)
+teams_add_prefix(struct file_set *s, const char *word, enum pools_text_use use)
 {
     const char *sign = strchr(word, '='), *own = sign ? sign + 1 : word;
     const char *team =
         sign ? file_set_copy(s, slice_of(word, (size_t)(sign - word))) : TEAMS_DEFAULT;
     const char *prefix = file_set_text(s, "%s%s", team_prefix(s, team), own);
-    const char *stem = file_set_text(s, "%s.%s", team, uses[use].name), *name = stem;
-    struct pools *pools = pools_parse(s, file_set_get(s, "node/pools"));
+    const char *use_name = pools_text_use_name(use);
+    const char *level = use == POOLS_TEXT_LOCKS ? "quorum" : "all";
+    const char *stem = file_set_text(s, "%s.%s", team, use_name), *name = stem;
+    struct pools *pools = pools_text_read(s);
+    bool is_team = secrets_is_plain(s)
+                       ? strcmp(team, TEAMS_DEFAULT) == 0
+                       : pools_text_find(pools, team) && secrets_find_login(s, team);
     bool is_new = false;
 
-    if (!pools || !pool_is_listed(pools, team) || server_request_check(own, "", NULL)) {
+    if (!pools || !is_team || server_request_check(own, "", NULL)) {
         file_set_fail(s,
                       "--%s %.99s: expected TEAM=PREFIX, with one of the teams and without blanks",
-                      uses[use].name, word);
+                      use_name, word);
     } else if (owns_prefixes(s, team) && !prefix_is_of_team(s, pools, prefix, team)) {
         file_set_fail(s, "--%s %.99s: this team's keys get no prefix, so start with one of its own",
-                      uses[use].name, word);
+                      use_name, word);
     } else if (!prefix_is_listed(s, pools, prefix, stem)) {
-        for (unsigned number = 2; pool_is_listed(pools, name); number++) {
+        for (unsigned number = 2; pools_text_find(pools, name); number++) {
             name = file_set_text(s, "%s%u", stem, number);
         }
-        pool_add(s, pools, file_set_text(s, "%s prefix=%s level=%s", name, prefix, uses[use].level),
-                 users_within(s, pools, team), uses[use].reserve);
+        pool_add(s, file_set_text(s, "%s prefix=%s level=%s", name, prefix, level),
+                 users_within(s, pools, team), use);
         is_new = true;
     }
     pools_free(pools);
@@ -344,20 +374,21 @@ static void
 pool_send(struct file_set *s, const struct pool *pool, const char *what)
 {
     if (!pool->names_regions) {
-        pool_insert(s, pool, pool->name, file_set_text(s, " regions=%s", what));
+        pools_text_insert(s, pool, file_set_text(s, "regions=%s", what));
     }
 }
 
 void
 teams_send_sessions(struct file_set *s, const char *earlier)
 {
-    struct pools *old = pools_parse(s, earlier);
-    struct pools *pools = pools_parse(s, file_set_get(s, "node/pools"));
+    struct pools *old = pools_text_parse(s, earlier);
+    struct pools *pools = pools_text_read(s);
 
     for (unsigned id = 0; old && pools && id < pools->id_count; id++) {
         const struct pool *pool = &pools->pool[id];
 
-        if (pool->line > 0 && strstr(pool->name, ".sessions") && !pool_is_listed(old, pool->name)) {
+        if (pool->line > 0 && strstr(pool->name, ".sessions") &&
+            !pools_text_find(old, pool->name)) {
             pool_send(s, pool, "writes");
         }
     }
@@ -368,10 +399,10 @@ teams_send_sessions(struct file_set *s, const char *earlier)
 void
 teams_send_deletes(struct file_set *s, const char *team)
 {
-    struct pools *pools = pools_parse(s, file_set_get(s, "node/pools"));
-    const struct pool *pool = pools ? pools_find(pools, slice_of(team, strlen(team))) : NULL;
+    struct pools *pools = pools_text_read(s);
+    const struct pool *pool = pools_text_find(pools, team);
 
-    if (!pool || pool->line == 0) {
+    if (!pool) {
         file_set_fail(s, "--deletes %.64s: expected one of the teams", team);
     } else if (pool->names_regions && pool->regions != POOL_REGIONS_DELETES) {
         file_set_fail(s, "--deletes %.64s: node/pools gives it another regions=; change it there",
@@ -385,7 +416,7 @@ teams_send_deletes(struct file_set *s, const char *team)
 uint64_t
 teams_digest_regions(struct file_set *s)
 {
-    struct pools *pools = pools_parse(s, file_set_get(s, "node/pools"));
+    struct pools *pools = pools_text_read(s);
     uint64_t digest = pools ? pools->regions_digest : 0;
 
     pools_free(pools);
@@ -395,11 +426,11 @@ teams_digest_regions(struct file_set *s)
 void
 teams_finish(struct file_set *s)
 {
-    struct pools *pools = pools_parse(s, file_set_get(s, "node/pools"));
+    struct pools *pools = pools_text_read(s);
 
     for (unsigned i = 0; pools && i < pools->tenant_count; i++) {
         const char *team = file_set_copy(s, pools->tenant[i].name);
-        const char *name = file_set_text(s, "gateway-%s/tenant.keys", team);
+        const char *name = teams_keys_name(s, team);
 
         if (file_set_get(s, name)) {
             secrets_derive_keys(s, name, team);

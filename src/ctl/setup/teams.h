@@ -7,18 +7,28 @@
  * the file set. Tested in t/system/ctl_init.py and t/scenarios/takeover_teams.py.
  */
 #pragma once
-#include "ctl/setup/file_set.h"
+#include "ctl/setup/pools_text.h"
 
-#define TEAMS_DEFAULT "default"
+#define TEAMS_DEFAULT   "default"
+#define TEAMS_GATEWAY   "gateway-" /* and a team: the folder of its gateway */
+#define TEAMS_NAME_RULE "a name consists of a-z, 0-9, _ and -, and is not admin or region"
 
-enum teams_use { TEAMS_SESSIONS, TEAMS_LOCKS };
+/* True if a team may have this name. */
+bool teams_is_name(const char *team);
+/* True if the pool has a name that init gives to a pool of this team. */
+bool teams_has_pool(const char *team, const struct pool *pool);
+/* These return the names of the two files of a team's gateway. */
+const char *teams_conf_name(struct file_set *s, const char *team);
+const char *teams_keys_name(struct file_set *s, const char *team);
 
-/* Adds what the team of TEAM[=PREFIX] lacks. seeds is the value of its gateway's setting join.
- * Add the team "default" first. */
-void teams_add(struct file_set *s, const char *word, const char *seeds);
+/* Adds what the team of TEAM[=PREFIX] lacks. cluster has the lines by which its gateway finds the
+ * nodes. Add the team "default" first. */
+void teams_add(struct file_set *s, const char *word, const char *cluster);
+/* Adds the one gateway of a plain cluster, which has no teams. */
+void teams_add_plain(struct file_set *s, const char *cluster);
 /* Gives the keys of [TEAM=]PREFIX a pool with the write level that this use needs. Returns false
  * if they have one already. */
-bool teams_add_prefix(struct file_set *s, const char *word, enum teams_use use);
+bool teams_add_prefix(struct file_set *s, const char *word, enum pools_text_use use);
 /* Gives regions=writes to the pools of sessions, except those that the text earlier lists. That
  * is an earlier node/pools, or NULL. */
 void teams_send_sessions(struct file_set *s, const char *earlier);
