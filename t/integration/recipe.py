@@ -81,7 +81,8 @@ def five_machines_are_set_up_and_changed():
 
 def machine_is_replaced_without_an_edit():
     """One that runs, and one that is dead. Then the teams change."""
-    forget = re.search(r"`(magpiectl forget .*?)`", pathlib.Path(pages.TOP, "doc/setup.md").read_text())
+    page = pathlib.Path(pages.TOP, "doc/setup.md").read_text()
+    forget = re.search(r"`(magpiectl forget .*?)`", page)
     for is_dead in False, True:
         with Site() as site:
             run(site, SETUP)
@@ -103,7 +104,7 @@ def machine_is_replaced_without_an_edit():
             tap.ok(wait_until(lambda: re.search(r"^health +ok$", site.ctl("status")[1], re.M), 60),
                    "status is ok", site.ctl("status")[1])
             tap.is_((sorted(set(re.findall(re.escape(NET) + r"(\d)", site.ctl("nodes")[1]))),
-                     shop.get(b"k")), (["1", "2", "5"], b"m11"), "the new node is in, the old one out")
+                     shop.get(b"k")), (["1", "2", "5"], b"m11"), "only the new node is listed")
             if is_dead:
                 teams_change(site, shop, blog)
 

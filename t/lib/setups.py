@@ -6,6 +6,7 @@ Each machine is a folder that stands for its root, with a loopback address of it
 import contextlib
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -56,6 +57,11 @@ class Site(contextlib.ExitStack):
         """Installs a role's folder on a machine."""
         return self.ctl("install", "-" if role == "-" else self.cache / role, *words,
                         DESTDIR=str(self.top / machine), **more)
+
+    def reserves(self):
+        """Returns the reserve of each pool, in percent."""
+        found = re.findall(r"^(\S+) .*reserve=(\S+)%", files(self.cache)["node/pools"], re.M)
+        return {name: float(share) for name, share in found}
 
     def localize(self, machine, name):
         """Writes the copy of an installed configuration that has the paths of that machine."""

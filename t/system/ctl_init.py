@@ -239,6 +239,10 @@ def damaged_file_is_an_error():
             path.write_text("\0")
             tap.is_(site.init("N4@west"),
                     (2, f"magpiectl: cache/node/{path.name} is not a text file\n"), path.name)
+            path.write_text("")
+            tap.ok(f"{path.name} is empty" in site.init("N4@west")[1], "also an empty one")
+            if path.name == "magpie.conf":
+                tap.is_(site.install("node", "m", NET + "1")[0], 2, "install starts no open node")
             path.write_text(text)
 
 
@@ -301,9 +305,11 @@ def rotated_key_reaches_the_other_folders():
 def respellings(text):
     """Yields other spellings of a configuration, each with its name."""
     for name, pattern, new in (
-        ("comments", r"^(\w+ = .*)", r"\1  # was: a = b"), ("quotes", r"^(\w+) = (.*)", r'\1 = "\2"'),
+        ("comments", r"^(\w+ = .*)", r"\1  # was: a = b"),
+        ("quotes", r"^(\w+) = (.*)", r'\1 = "\2"'),
         ("hyphens", r"^([a-z]+)_", r"\1-"), ("no blanks", r"^(\w+) = ", r"\1="),
-        ("tabs", r"^(\w+) = ", "\t\\1\t=\u00a0"), ("other words for yes", r"^(tls|witness) = yes", r"\1 = on"),
+        ("tabs", r"^(\w+) = ", "\t\\1\t=\u00a0"),
+        ("other words for yes", r"^(tls|witness) = yes", r"\1 = on"),
         ("an earlier line", r"^(port|region|witness) = ", r"\1 = 1\n\g<0>"),
         ("a default", r"^memory_limit = ", r"witness = no\n\g<0>"),
     ):
@@ -343,10 +349,12 @@ def edits_reach_new_files():
         ("node/magpie.conf", "port =", "cluster_name = a\nport =", "--team wiki", gateway, '"a"'),
         ("gateway-shop/magpied-gateway.conf", "= shop:", '= "shop:*"', "--sessions shop=s:",
          "node/pools", "prefix=shop:%2As: "),
-        ("node/users", "admin:", "#admin:old\nadmin: #", "--witness N9@b", "witness/password", " #"),
-        ("node/pools", "default reserve", "default\u00a0near=2s readers=shop reserve", "--team a=x",
-         "node/pools", "a prefix=x near=2s readers=shop reserve=15% users=a,default\n"),
-        ("node/pools", "users=default\n", "users=default\ndefault.x prefix=xusers= users=default\n",
+        ("node/users", "admin:", "#admin:old\nadmin: #", "--witness N9@b",
+         "witness/password", " #"),
+        ("node/pools", "default reserve", "default\u00a0near=2s readers=shop reserve",
+         "--team a=x", "node/pools",
+         "a prefix=x near=2s readers=shop reserve=15% users=a,default\n"),
+        ("node/pools", "default\n", "default\ndefault.x prefix=xusers= users=default\n",
          "--team a=x", "node/pools", "prefix=xusers= users=a,default\n"),
     ):
         with Site() as site:
@@ -364,31 +372,20 @@ def line_that_the_daemon_refuses_is_an_error():
             tap.ok(code == 2 and "magpie.conf: line 7: tls" in said, "it is named", said)
 
 
-def reserves(site):
-    """Returns the reserve of each pool, in percent."""
-    text = (site.cache / "node/pools").read_text()
-    return {name: float(share) for name, share in re.findall(r"^(\S+) .*reserve=(\S+)%", text, re.M)}
-
-
-def teams_get_equal_reserves_up_to_the_limits():
+def teams_get_equal_reserves():
+    """t/scenarios/init_limits.py goes to the limits."""
     with Site() as site:
         site.init("N1 N2 N3 --team t0 --sessions t0=s:")
         edit(site.cache / "node/pools", "reserve=15%", "reserve=8%")
-        said = [site.init(f"--team t{n} --sessions t{n}=s:") for n in range(1, 12)]
+        said = [site.init(f"--team t{n} --sessions t{n}=s:") for n in range(1, 9)]
         tap.is_([(code, "have shrunk" in text) for code, text in said],
-                [(0, False)] + [(0, True)] * 10, "init says when it lowers reserves")
-        site.init(" ".join(f"--team t{n} --sessions t{n}=s:" for n in range(12, 128)))
-        found = reserves(site)
-        tap.is_((len(found), found.pop("t0")), (256, 8), "256 pools; the edited reserve stays")
-        tap.is_(sorted(set(found.values())), [0.15, 0.225], "all teams get the same")
-        tap.is_(site.ctl("config", "check", "cache/node/pools")[0], 0, "the pools are valid")
-        tap.ok("more than 256 pools" in site.init("--team more")[1], "the limit is named")
-        site.init(" ".join(f"--remove-team t{n}" for n in range(2, 128)))
-        tap.is_(reserves(site), {"t0": 8, "t0.sessions": 10, "t1": 15, "t1.sessions": 10},
+                [(0, False)] + [(0, True)] * 7, "init says when it lowers reserves")
+        found = site.reserves()
+        tap.is_((found.pop("t0"), set(found.values())), (8, {3.3, 2.2}),
+                "the edited reserve stays, and all other teams get the same")
+        site.init(" ".join(f"--remove-team t{n}" for n in range(2, 9)))
+        tap.is_(site.reserves(), {"t0": 8, "t0.sessions": 10, "t1": 15, "t1.sessions": 10},
                 "the reserves grow back")
-    with Site() as site:
-        tap.is_(site.init("N1 " + " ".join(f"--team t{n}" for n in range(255)))[0], 0, "255 teams")
-        tap.ok("more than 256 users" in site.init("--team more")[1], "admin is a user too")
     with Site() as site:
         site.init("N1")
         edit(site.cache / "node/pools", "15%", "90%")
@@ -421,7 +418,8 @@ def machine_leaves_all_files():
             tap.ok(f"zone = {zone}" in files(site.top)[role + "/etc/magpie/magpie.conf"],
                    f"the new {role} has the zone of the old one")
         (site.cache / "gateway-shop/magpied-gateway.conf").write_text(conf)
-        tap.is_(site.init("--replace N3=N4"), (0, "wrote cache/gateway-shop/magpied-gateway.conf\n"),
+        tap.is_(site.init("--replace N3=N4"),
+                (0, "wrote cache/gateway-shop/magpied-gateway.conf\n"),
                 "the same command completes an interrupted run")
         removed = json.loads(site.init("--remove N8 --json")[1])["removed"]
         tap.ok("cache/witness/node.key" in removed and not (site.cache / "witness").exists(),
@@ -453,7 +451,8 @@ def team_leaves_and_no_other_gains_its_keys():
             teams = set(",".join(re.findall(r"users=(\S+)", made["node/pools"])).split(","))
             tap.is_(({path.name for path in site.cache.glob("gateway-*")},
                      set(re.findall("^(.*):", made["node/users"], re.M))),
-                    ({"gateway-" + team for team in teams}, {"admin", *teams}), "folders and logins")
+                    ({"gateway-" + team for team in teams}, {"admin", *teams}),
+                    "folders and logins")
 
 
 if __name__ == "__main__":
@@ -466,5 +465,5 @@ if __name__ == "__main__":
              region_keeps_its_second_password, peer_that_does_not_fit_is_refused,
              only_a_new_region_gets_region_flush, spelling_of_a_configuration_changes_nothing,
              edits_reach_new_files, line_that_the_daemon_refuses_is_an_error,
-             teams_get_equal_reserves_up_to_the_limits, machine_leaves_all_files,
+             teams_get_equal_reserves, machine_leaves_all_files,
              team_leaves_and_no_other_gains_its_keys])

@@ -201,7 +201,7 @@ def second_attempt_is_told_how_to_go_on():
                 code, said = site.install(*role)
                 tap.ok(code == 2 and files(site.top) == before and "install again" in said,
                        f"{role[0]}, {first or 'secure'} to {second or 'secure'}: refused", said)
-                paths = re.search(r'rm -rf ([^"]*)', said) or re.search(r"(\S+) is of another", said)
+                paths = re.search(r'rm -rf ([^"]*)', said) or re.search(r"(\S+) is of ano", said)
                 assert all(path.startswith(str(site.top)) for path in paths[1].split())
                 subprocess.run(["rm", "-rf", *paths[1].split()], check=True)
                 tap.is_(site.install(*role)[0], 0, "the advice works")
@@ -218,7 +218,8 @@ def only_a_later_rotation_replaces_a_key():
             site.install(*role)
             offered = (site.top / target).read_text()
             for stamp, replaces in (1, True), (6, False), (0, False):
-                own = re.sub(r"\S{43}=", "B" * 42 + "A=", offered).replace("stamp 5", f"stamp {stamp}")
+                own = re.sub(r"\S{43}=", "B" * 42 + "A=", offered)
+                own = own.replace("stamp 5", f"stamp {stamp}")
                 (site.top / target).write_text(own)
                 code, said = site.install(*role)
                 tap.is_((code, (site.top / target).read_text(), "kept" in said),
@@ -227,19 +228,20 @@ def only_a_later_rotation_replaces_a_key():
 
 def failed_start_gives_the_reason_and_disables_the_unit():
     """Scripts stand in for systemd. Its status speaks if the journal has nothing."""
+    systemctl = 'echo "$@" >> calls; [ $1 != status ] || echo exited with 71; [ $1 != restart ]'
     with Site() as site:
         site.init("N1")
         for role, unit, journal, want in (
             (("node", "m", NET + "1"), "magpied", "echo port in use", "port in use"),
             (("gateway-default", "g"), "magpied-gateway", "", "exited with 71"),
         ):
-            for name, script in ("journalctl", journal), ("systemctl", (
-                    'echo "$@" >> calls; [ $1 != status ] || echo exited with 71; [ $1 != restart ]')):
+            for name, script in ("journalctl", journal), ("systemctl", systemctl):
                 (site.top / name).write_text(f"#!/bin/sh\n{script}\n")
                 (site.top / name).chmod(0o755)
             code, said = site.install(*role, "--start", PATH=f"{site.top}:/usr/bin:/bin")
             tap.ok(code == 3 and want in said and "is now disabled" in said, want, said)
-            tap.is_((site.top / "calls").read_text().splitlines()[-1], "disable --now " + unit, unit)
+            tap.is_((site.top / "calls").read_text().splitlines()[-1], "disable --now " + unit,
+                    unit)
 
 
 def file_of_the_package_is_no_edit():
@@ -259,10 +261,12 @@ def purge_removes_what_install_wrote():
         (site.top / "m/etc/magpie").mkdir(parents=True)
         for name in "magpie.conf", "mine.conf":
             (site.top / "m/etc/magpie" / name).write_text("listen = 127.0.0.1\n")
-        assert site.install("node", "m", NET + "1")[0] == site.install("gateway-default", "m")[0] == 0
+        assert site.install("node", "m", NET + "1")[0] == 0
+        assert site.install("gateway-default", "m")[0] == 0
         script = pathlib.Path(TOP, "debian/magpied.postrm").read_text()
         assert not re.search(r'[ "]/(var|run|etc)/', script), "it would leave its root"
-        for action, want in ("remove", sorted(files(site.top / "m"))), ("purge", ["etc/magpie/mine.conf"]):
+        for action, want in (("remove", sorted(files(site.top / "m"))),
+                             ("purge", ["etc/magpie/mine.conf"])):
             subprocess.run(["sh", "-c", script, "postrm", action], check=True,
                            env={"PATH": os.defpath, "DPKG_ROOT": str(site.top / "m")})
             tap.is_(sorted(files(site.top / "m")), want, action)

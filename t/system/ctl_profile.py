@@ -68,7 +68,8 @@ def profile_has_the_syntax_of_the_daemon():
         for lines in ("password_file = password  # mine", 'password-file = "password"',
                       "password_file=password\ntls = off", 'password_file = "pass#word"\t#',
                       "password_file = pass#word"):
-            (folder / "magpiectl.conf").write_text(f'server = "{own}" # a\nuser = admin # b\n{lines}')
+            (folder / "magpiectl.conf").write_text(
+                f'server = "{own}" # a\nuser = admin # b\n{lines}')
             tap.is_(ctl(home, "set", "k", "v"), (0, ""), repr(lines))
 
 

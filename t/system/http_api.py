@@ -306,7 +306,8 @@ def encrypted():
         for host, want in (b"localhost:9", b"https://localhost:9/"), (b"a/b", None):
             with socket.create_connection(("127.0.0.1", port_of(s)), DEADLINE) as plain:
                 plain.sendall(b"GET / HTTP/1.1\r\nhOst: %s\r\n\r\n" % host)
-                found = re.match(rb"HTTP/1.1 307 .*\r\nLocation: (\S+)", plain.makefile("rb").read())
+                reply = plain.makefile("rb").read()
+                found = re.match(rb"HTTP/1.1 307 .*\r\nLocation: (\S+)", reply)
                 tap.is_(found and found[1], want, f"the dashboard's redirect for {host.decode()}")
         show(other)
         s.proc.send_signal(signal.SIGHUP)

@@ -360,7 +360,9 @@ pools_write(struct init *init, const struct subcommand_call *c)
 static err_t
 folder_write(const struct subcommand_call *c, struct err_detail *d)
 {
-    struct init init = { .files = { .root = c->argv[0], .folder_mode = 0700, .d = d } };
+    struct init init = {
+        .files = { .root = c->argv[0], .folder_mode = 0700, .refuses_empty = true, .d = d }
+    };
     struct file_set *s = &init.files;
 
     security_choose(&init, c);

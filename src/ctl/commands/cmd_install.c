@@ -332,15 +332,14 @@ cmd_install_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
     if (strcmp(in.source, "-") == 0) {
         in.files.error = server_request_path("-", &in.archive, d);
     }
-    const char *member_conf = source_find(&in, "magpie.conf");
-    const char *gateway_conf = source_find(&in, "magpied-gateway.conf");
-    bool has_service = member_conf || gateway_conf;
+    bool is_member = source_find(&in, "magpie.conf") != NULL;
+    bool has_service = source_find(&in, "magpied-gateway.conf") || is_member;
 
     in.is_plain = source_find(&in, SECRETS_PLAIN) != NULL;
-    if (member_conf) {
-        member_install(&in, member_conf, c->argc > 1 ? c->argv[1] : NULL);
-    } else if (gateway_conf) {
-        gateway_install(&in, gateway_conf, starts);
+    if (is_member) {
+        member_install(&in, source_need(&in, "magpie.conf"), c->argc > 1 ? c->argv[1] : NULL);
+    } else if (has_service) {
+        gateway_install(&in, source_need(&in, "magpied-gateway.conf"), starts);
     } else {
         operator_install(&in);
     }
@@ -351,7 +350,7 @@ cmd_install_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
 
     buf_free(&in.archive);
     if (!e && starts && has_service) {
-        return unit_start(member_conf ? UNIT_START_MEMBER : UNIT_START_GATEWAY, d);
+        return unit_start(is_member ? UNIT_START_MEMBER : UNIT_START_GATEWAY, d);
     }
     return e;
 }

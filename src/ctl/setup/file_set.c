@@ -149,7 +149,15 @@ file_set_get(struct file_set *s, const char *name)
 {
     const struct change *c = change_find(s, name);
 
-    return c ? c->text : file_set_read(s, file_set_text(s, "%s/%s", s->root, name));
+    if (c) {
+        return c->text;
+    }
+    const char *text = file_set_read(s, file_set_text(s, "%s/%s", s->root, name));
+
+    if (text && text[0] == '\0' && s->refuses_empty) {
+        file_set_fail(s, "%s/%s is empty; put its content back", s->root, name);
+    }
+    return text;
 }
 
 void

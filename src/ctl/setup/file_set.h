@@ -25,6 +25,7 @@ enum file_set_access {
 struct file_set {
     const char *root;   /* the directory that names are relative to */
     mode_t folder_mode; /* of new directories */
+    bool refuses_empty; /* an empty file below the root is an error: its content was lost */
     uid_t service_uid;
     gid_t service_gid;
     struct err_detail *d;

@@ -4,7 +4,8 @@
  * A team gets 15 %, sessions 10 % and locks 1 %. If these would add up to too much, all of them
  * shrink by one factor, so the last team gets as much as the first. A comment in node/pools records
  * the factor. A reserve with any other value is the operator's, and never changes.
- * Errors and texts go to the file set. Tested in t/system/ctl_init.py.
+ * Errors and texts go to the file set.
+ * Tested in t/system/ctl_init.py and t/scenarios/init_limits.py.
  */
 #pragma once
 #include "ctl/setup/pools_text.h"
