@@ -65,8 +65,8 @@ def five_machines_are_set_up_and_changed():
         shutil.copy(site.top / "m1/var/lib/magpie/.cluster.keys", site.cache / "node/cluster.keys")
         run(site, CHANGES + SETUP.split("\n", 2)[2].replace(" --start", ""))
         tap.is_(site.install("gateway-blog", "late")[0], 0, "install renews its key")
-        late.kill()
-        tap.is_(gateway(site, "late").get(b"k"), b"late", "and after a restart it serves")
+        tap.ok(wait_until(lambda: late.once(b"set k 0 0 1\r\nx\r\n") == b"STORED\r\n"),
+               "and it serves without a restart")
         assert site.install("node", "m4", NET + "4")[0] == site.install("gateway-wiki", "w")[0] == 0
         fourth, there = site.start("m4", NET + "4"), ("-s", f"{NET}4:{site.port}")
         tap.is_(gateway(site, "w").get(b"k"), b"w", "a new team needs no restart")
