@@ -113,14 +113,28 @@ table_init(struct table *t)
 
 /* -- help and version -------------------------------------------------------------------------- */
 
+static const char introduction[] =
+    "magpied " MAGPIE_VERSION " - a memcached-compatible cache server, alone or in a cluster\n"
+    "usage: magpied [OPTION]...\n"
+    "\n"
+    "Examples:\n"
+    "  magpied -m 1024 -l 127.0.0.1\n"
+    "      One server with 1 GiB for the clients of this machine, in place of memcached.\n"
+    "  magpied -m 1024 --join=10.0.0.1,10.0.0.2,10.0.0.3\n"
+    "      A node of a cluster. Run it on each of these machines, in a private network.\n"
+    "  magpied --gateway --cluster-commands=no --join=10.0.0.1,10.0.0.2,10.0.0.3 -l 127.0.0.1\n"
+    "      A gateway, which gives the application on this machine one address for that cluster.\n"
+    "\n"
+    "As root, add -u USER. Each long option is also a line of the configuration file: see\n"
+    "magpie.conf(5). \"magpiectl status\" checks a running server.\n";
+
 static enum options_verdict
 options_help(void)
 {
     struct buf out = { 0 };
 
     if (settings_print_help(&out)) {
-        printf("magpied " MAGPIE_VERSION "\nusage: magpied [OPTION]...\n%.*s", (int)out.len,
-               out.ptr);
+        printf("%s%.*s", introduction, (int)out.len, out.ptr);
     }
     buf_free(&out);
     return OPTIONS_DONE;

@@ -114,7 +114,7 @@ login_names_imply_tenant(struct settings *s, const char *name, struct err_detail
     if (!settings_is_gateway(s)) {
         return err_set(d, ERR_INVALID,
                        "cluster_keys: %.100s has a tenant's keys, which are only for a gateway "
-                       "(weight=0); a node or witness needs the cluster's",
+                       "(--gateway); a node or witness needs the cluster's",
                        s->cluster.cluster_keys);
     }
     if (set[0] != '\0' && strcmp(set, name) != 0) {

@@ -430,7 +430,16 @@ settings_has_cluster(const struct settings *s)
 static inline bool
 settings_is_gateway(const struct settings *s)
 {
-    return s->cluster.weight == 0 && settings_has_join(s) && !s->cluster.witness;
+    return (s->cluster.gateway || s->cluster.weight == 0) && settings_has_join(s) &&
+           !s->cluster.witness;
+}
+
+/* True for a gateway that changes the keys or the rights of its clients, so that they must not turn
+ * to the nodes. */
+static inline bool
+settings_confines_clients(const struct settings *s)
+{
+    return s->cluster.key_prefix[0] != '\0' || s->auth.tenant[0] != '\0';
 }
 
 /* Returns the setting key_prefix, which may be empty.  Any thread. */

@@ -345,7 +345,7 @@ key_prefix_check(const struct settings *s, struct err_detail *d)
     struct slice prefix = settings_key_prefix(s);
 
     if (prefix.len > 0 && !settings_is_gateway(s)) {
-        return err_set(d, ERR_INVALID, "key_prefix is only for a gateway (weight=0 and join)");
+        return err_set(d, ERR_INVALID, "key_prefix is only for a gateway (--gateway)");
     }
     return prefix.len == 0 || uri_is_word(prefix)
                ? ERR_OK
@@ -430,6 +430,13 @@ empty_options_check(const struct settings *s, struct err_detail *d)
 static err_t
 seeds_check(const struct settings *s, struct err_detail *d)
 {
+    if (s->cluster.gateway && s->cluster.witness) {
+        return err_set(d, ERR_INVALID, "gateway and witness cannot be combined");
+    }
+    if (s->cluster.gateway && s->cluster.join[0] == '\0') {
+        return err_set(d, ERR_INVALID,
+                       "gateway: the process needs seeds; set join to the nodes' addresses");
+    }
     if (s->cluster.require_join && s->cluster.join[0] == '\0') {
         return err_set(d, ERR_INVALID,
                        "require_join: the process needs seeds; set join to the nodes' addresses");
@@ -451,7 +458,7 @@ settings_check(const struct settings *s, struct err_detail *d)
         e = checks[i](s, d);
     }
     if (!e && s->auth.tenant[0] != '\0' && !settings_is_gateway(s)) {
-        e = err_set(d, ERR_INVALID, "tenant is only for a gateway (weight=0)");
+        e = err_set(d, ERR_INVALID, "tenant is only for a gateway (--gateway)");
     }
     e = e ? e : login_names_check_list(s->auth.operators, d);
     e = e ? e : key_prefix_check(s, d);

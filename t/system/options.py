@@ -63,6 +63,13 @@ def questions():
     helped = exits("-h")[1]
     tap.ok("unix-socket" in helped, "-h names unix-socket, which there is")
     if not REFERENCE:
+        start = helped.partition("\nMemory and eviction")[0]
+        tap.ok("cache server" in start.splitlines()[0] and start.count("\n  magpied ") == 3 and
+               "--gateway" in start, "-h begins with what it is, and three examples", start)
+        for args, words in (("--gateway", "needs seeds"),
+                            ("--gateway --witness --join=127.0.0.1:1", "cannot be combined")):
+            code, said = exits("-l", "127.0.0.1", "-p", "-1", *args.split())
+            tap.ok(code and words in said, args + " is refused", said)
         for feature, args in (("enable-ssl", "-Z"), ("enable-sasl", "-S"),
                               ("auth-file", "-Y /dev/null"), ("memory-file", "-e /nonexistent/x")):
             # The pid file ends a start that the feature lets pass.

@@ -29,12 +29,12 @@ self_init(struct membership *c, const struct member_info *given, usec_t now)
     c->self.first_run = c->self.nonce;
     c->self.guards = settings_guards(c->settings);
     c->self.incarnation = (uint64_t)(now / INCARNATION_UNIT);
-    c->self.weight = set->witness ? 0 : (uint16_t)set->weight;
+    c->self.weight = set->witness || set->gateway ? 0 : (uint16_t)set->weight;
     membership_life_begin(c, now);
     member_level_set(&c->self, MEMBER_LEVEL);
     c->self.features |= CLUSTER_VOTES | (write_level_uses_quorum(c->settings) ? CLUSTER_QUORUM : 0);
     membership_config_init(c);
-    c->self.features |= set->witness || set->weight > 0 ? CLUSTER_WITNESSES : 0;
+    c->self.features |= set->witness || c->self.weight > 0 ? CLUSTER_WITNESSES : 0;
     (void)membership_identity_set_seeds(c, NULL, 0);
     c->self.keys = c->crypto ? keyring_digest(gossip_crypto_keyring(c->crypto)) : 0;
     c->digest = ring_entries_digest(c->ops);

@@ -57,7 +57,7 @@ bool
 config_guard_changes_role(const struct settings *now, const char *join)
 {
     return settings_has_join(now) != (join[0] != '\0') && !now->cluster.witness &&
-           (!now->cluster.cluster || now->cluster.weight == 0);
+           (!now->cluster.cluster || now->cluster.gateway || now->cluster.weight == 0);
 }
 
 err_t
