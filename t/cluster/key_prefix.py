@@ -27,7 +27,7 @@ import tenants  # noqa: E402
 import web  # noqa: E402
 from cluster import Cluster, Node, free_ports  # noqa: E402
 from machines import records, write  # noqa: E402
-from server import exits, wait_until  # noqa: E402
+from server import Server, exits, wait_until  # noqa: E402
 from udp_client import Udp  # noqa: E402
 
 PREFIX = b"a[p]*:"  # a pattern and a URL must both escape it
@@ -264,10 +264,23 @@ def mset_is_refused_as_a_whole(w):
 
 
 def discovery_works(w):
-    """Its key has no prefix."""
+    """Its key has no prefix, and it leads no client past the prefix or the tenant."""
     want = w.plain.once(b"get %s\r\n" % DISCOVERY)
     tap.ok(want.startswith(b"VALUE " + DISCOVERY), "a plain gateway lists the nodes")
-    tap.is_(w.prefixed.once(b"get %s\r\n" % DISCOVERY), want, "so does this one")
+    with Node(-1, "--gateway", "--join=" + w.c.seeds(None), "--tenant=shop") as of_tenant:
+        for name, gateway in ("key_prefix", w.prefixed), ("tenant", of_tenant):
+            itself = b"\n127.0.0.1|127.0.0.1|%d\n\r\n" % gateway.port
+            for request in (b"config get cluster", b"get " + DISCOVERY, b"gets " + DISCOVERY):
+                said = gateway.once(request + b"\r\n")
+                tap.ok(said.endswith(itself + b"END\r\n"), f"{name}: it lists itself", said)
+            said = gateway.once(packets.packet("get", DISCOVERY))
+            tap.ok(said.endswith(itself[:-2]), f"{name}: also in the binary protocol", said)
+            tap.ok("auto-discovery" not in gateway.stderr(), f"{name}: and logs no warning")
+    with tempfile.TemporaryDirectory() as folder, \
+            Server("--gateway", "--join=" + w.c.seeds(None), "--key-prefix=a:", "-s",
+                   folder + "/socket", tcp=False, unix=folder + "/socket") as local:
+        tap.is_(local.once(b"config get cluster\r\nget %s\r\n" % DISCOVERY), b"ERROR\r\nEND\r\n",
+                "a Unix socket has no address to list")
 
 
 # -- what the nodes have -----------------------------------------------------------------------

@@ -315,10 +315,12 @@ client_limit_input(struct client_conn *c, struct node *n, struct listener *l, us
     struct sockaddr_storage sa;
 
     /* A row has the address of its listener, and a wildcard hides the one that the client used. */
-    if (!conn_is_local(&ends) && addr_is_any(&ends.local.addr) &&
+    if ((!conn_is_local(&ends) || settings_confines_clients(n->settings)) &&
+        addr_is_any(&ends.local.addr) &&
         getsockname(c->channel.fd, (struct sockaddr *)&sa, &(socklen_t){ sizeof sa }) == 0) {
         ends.local = sockaddr_conv_of(&sa);
     }
+    c->row->reached = ends.local.addr;
     c->row->is_remote = !conn_is_local(&ends);
     int least = overload_log_input_max(n, NULL, now);
     int own = least > 0 && c->row->is_remote ? overload_log_input_max(n, &ends.peer.addr, now) : 0;

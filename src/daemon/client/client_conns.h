@@ -78,7 +78,8 @@ struct client_conn *client_new(struct node *n, struct channel *channel,
                                const struct conn_addr *local, usec_t now);
 /* Marks an internal client: not counted, no idle timeout.  Call before a worker gets it. */
 void client_hide(struct client_conn *c);
-/* Sets conn_row.is_remote, and applies overload_log_input_max().  Call before a worker gets it. */
+/* Sets conn_row.is_remote and reached, and applies overload_log_input_max().  Call before a worker
+ * gets it. */
 void client_limit_input(struct client_conn *c, struct node *n, struct listener *l, usec_t now);
 /* Marks a data link that replaces the earlier ones of the same remote worker.  They are reset, so
  * that frames which a relay still holds are never executed.  Call before a worker gets it. */

@@ -48,7 +48,7 @@ exec_get(struct exec_ctx *x, const struct command *c, struct reply *r)
         return;
     }
     if (w->view && slice_is(c->key, COMMAND_CLUSTER_KEY)) {
-        exec_cluster_value(w, r);
+        exec_cluster_value(x->client, r);
         return;
     }
     exec_miss(x, c, found, r);

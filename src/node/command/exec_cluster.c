@@ -10,6 +10,8 @@
  * older "get AmazonElastiCache:cluster" returns the same value, for up to about 700 nodes. Clients
  * accept only a greater version; some (xmemcached) parse it as a signed 32-bit number.
  *
+ * A gateway with key_prefix or tenant lists only itself, so that no client bypasses it.
+ *
  * Tested in t/unit/node/command/operator.c and t/unit/node/command/discovery.c.
  */
 #include "node/command/exec_impl.h"
@@ -83,10 +85,52 @@ list_version(const struct view *v)
     return last > VERSION_EPOCH ? (last - VERSION_EPOCH) / USEC_PER_SEC : 0;
 }
 
+/* Returns the address at which the client has reached this process, or NULL if it has none. */
+static const struct addr *
+own_address(const struct client *d)
+{
+    if (d->row == NULL) {
+        return NULL;
+    }
+    const struct addr *a = &d->row->reached;
+
+    return a->port != 0 && !addr_is_any(a) ? a : NULL;
+}
+
+/* A client of a Unix socket, for example, cannot be told the address of its gateway. */
+static bool
+list_exists(const struct client *d)
+{
+    return !settings_confines_clients(d->worker->node->settings) || own_address(d) != NULL;
+}
+
+/* The version is the gateway's start, so it exceeds that of a list from before a restart. */
+static bool
+list_add_self(struct buf *b, const struct client *d)
+{
+    const struct node *n = d->worker->node;
+    const char *host = n->settings->net.host;
+    usec_t since = n->facts.start > VERSION_EPOCH ? n->facts.start - VERSION_EPOCH : 0;
+    struct member_info self = { .addr = *own_address(d) };
+    char ip[ADDR_TEXT_MAX];
+
+    if (d->row->is_remote && n->settings->chosen[SETTING_host] && name_is_plain(host)) {
+        return buf_printf(b, "%lld\n%s|%s|%u\n", (long long)(since / USEC_PER_SEC), host, host,
+                          self.addr.port);
+    }
+    return buf_printf(b, "%lld\n%s|", (long long)(since / USEC_PER_SEC),
+                      addr_print_ip(&self.addr, ip)) &&
+           list_add_ip(b, &self) && buf_printf(b, "|%u\n", self.addr.port);
+}
+
 /* Appends version and nodes. Returns false if out of memory. */
 static bool
-list_add(struct buf *b, const struct view *v)
+list_add(struct buf *b, const struct client *d)
 {
+    if (settings_confines_clients(d->worker->node->settings)) {
+        return list_add_self(b, d);
+    }
+    const struct view *v = d->worker->view;
     const char *blank = "";
     bool ok = buf_printf(b, "%lld\n", (long long)list_version(v));
 
@@ -105,14 +149,21 @@ list_add(struct buf *b, const struct view *v)
 /* -- the commands ------------------------------------------------------------------------------ */
 
 void
-exec_cluster_config(struct worker *w, struct reply *r)
+exec_cluster_config(const struct client *d, struct reply *r)
 {
+    struct worker *w = d->worker;
     struct buf list = { 0 };
 
     assert(w->view);
-    gateway_table_note_discovery(w->node->gateways);
+    if (!list_exists(d)) {
+        r->code = RPL_ERROR; /* as a standalone node replies */
+        return;
+    }
+    if (!settings_confines_clients(w->node->settings)) {
+        gateway_table_note_discovery(w->node->gateways);
+    }
     w->blob.len = 0;
-    if (list_add(&list, w->view) && buf_printf(&w->blob, "CONFIG cluster 0 %zu\r\n", list.len) &&
+    if (list_add(&list, d) && buf_printf(&w->blob, "CONFIG cluster 0 %zu\r\n", list.len) &&
         buf_add(&w->blob, list.ptr, list.len) && buf_add(&w->blob, "\r\nEND\r\n", 7)) {
         r->code = RPL_BLOB;
         r->value = slice_of(w->blob.ptr, w->blob.len);
@@ -123,11 +174,17 @@ exec_cluster_config(struct worker *w, struct reply *r)
 }
 
 void
-exec_cluster_value(struct worker *w, struct reply *r)
+exec_cluster_value(const struct client *d, struct reply *r)
 {
+    struct worker *w = d->worker;
+
     assert(w->view);
+    if (!list_exists(d)) {
+        r->code = RPL_MISS;
+        return;
+    }
     w->blob.len = 0;
-    if (!list_add(&w->blob, w->view)) {
+    if (!list_add(&w->blob, d)) {
         r->code = RPL_NO_MEMORY;
         return;
     }

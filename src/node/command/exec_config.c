@@ -370,7 +370,7 @@ exec_config(struct exec_ctx *x, const struct command *c, struct reply *r)
     r->code = RPL_ERROR; /* as memcached replies */
     if (slice_is(verb, "get") && words.count == 1 && slice_is(words.word[0], "cluster") &&
         w->view && (w->observed & WORKER_RECOVERING) == 0) {
-        exec_cluster_config(w, r);
+        exec_cluster_config(x->client, r);
     } else if (slice_is(verb, "sources") && words.count == 0) {
         config_sources(w, r);
     } else if (slice_is(verb, "outcome") && words.count == 1) {

@@ -45,10 +45,10 @@ size_t exec_transaction_max(const struct worker *w);
 /* True if cluster_commands lets the client change the cluster or the settings. */
 bool exec_is_operator(const struct exec_ctx *x);
 /* Fills *r with the reply to "config get cluster". Requires a view. */
-void exec_cluster_config(struct worker *w, struct reply *r);
+void exec_cluster_config(const struct client *d, struct reply *r);
 /* Fills *r with the value of that key: a hit, a miss if it exceeds PEER_INLINE_MAX, or an
  * out-of-memory error. Requires a view. */
-void exec_cluster_value(struct worker *w, struct reply *r);
+void exec_cluster_value(const struct client *d, struct reply *r);
 
 /* exec_locate.c: "cluster where" and "cluster ring", open to all clients. Returns false for
  * other subcommands. Requires a view. */

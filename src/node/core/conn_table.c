@@ -55,6 +55,7 @@ conn_table_open(struct conn_table *c, int fd, const struct conn_addr *peer,
         atomic_store_explicit(&row->state, CONN_NEW_CMD, memory_order_relaxed);
         atomic_store_explicit(&row->last_cmd, now, memory_order_relaxed);
         row->user[0] = '\0';
+        row->reached = local->addr;
         row->is_remote = false;
         row->open = true;
     }

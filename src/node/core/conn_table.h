@@ -33,6 +33,7 @@ struct conn_row {
     bool             open;
     bool             is_remote; /* a TCP client on another machine; the acceptor sets it */
     struct conn_addr peer, local;
+    struct addr      reached; /* local; the acceptor may replace a wildcard with what was used */
     _Atomic int      state;       /* enum conn_state */
     _Atomic int64_t  last_cmd;    /* usec_t */
     char             user[64];    /* percent-encoded, and maybe cut; empty: none */

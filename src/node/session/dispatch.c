@@ -3,6 +3,7 @@
 #include "node/command/execute.h"
 #include "node/command/key_walk.h"
 #include "node/core/deferred.h"
+#include "node/core/key_rights.h"
 #include "node/core/reply_writer.h"
 #include "node/core/route.h"
 #include "node/core/upload.h"
@@ -198,6 +199,14 @@ dispatch_keyed(struct client *client, struct command *c, uint16_t target)
     return verdict != OVERLOAD_WAIT;
 }
 
+/* True for the read of auto discovery at a gateway that lists itself. */
+static inline bool
+dispatch_lists_self(const struct client *client, const struct command *c)
+{
+    return __builtin_expect(key_rights_is_discovery(c), 0) &&
+           settings_confines_clients(client->worker->node->settings);
+}
+
 /* Executes or forwards an admitted command in a cluster. Returns false if it is not finished. */
 static __attribute__((noinline)) bool
 dispatch_cluster(struct client *client, struct command *c, const struct worker_mark *mark)
@@ -209,7 +218,7 @@ dispatch_cluster(struct client *client, struct command *c, const struct worker_m
         client->line_reports_error = true;
         c->last = false;
     }
-    if (route_has_key(c)) {
+    if (route_has_key(c) && !dispatch_lists_self(client, c)) {
         if (!dispatch_keyed(client, c, mark->target)) {
             return false;
         }
