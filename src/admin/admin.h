@@ -71,7 +71,7 @@ struct admin_request {
     bool local; /* true if the client is on this machine */
     bool known; /* true if the client has authenticated as a user */
     usec_t now; /* wall clock */
-    uint64_t connection; /* differs for each one; 0: the port is too busy for a read to wait */
+    bool may_wait; /* false: the port is too busy for a read to wait for a missing key */
     /* For a tenant, the transport that has only its rights; NULL: the client has all rights. */
     const struct admin_backend *tenant;
     bool may_repair; /* that transport admits some changes of the cluster (node/core/tenant.h) */

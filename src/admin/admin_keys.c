@@ -219,8 +219,8 @@ admin_get(struct call *c)
     if (!admin_key_read(c, &k) || admin_query(c, "peek", peek, sizeof peek, &len) == QUERY_BAD) {
         return;
     }
-    /* The opaque tells the readers of a missing key apart: node/core/refill.h. */
-    snprintf(flags, sizeof flags, " v f t c MN O%" PRIx64 "\r\n", c->request->connection);
+    /* The opaque tells whether the read may wait for a missing key: node/core/refill.h. */
+    snprintf(flags, sizeof flags, " v f t c MN O%d\r\n", c->request->may_wait);
     struct slice part[] = { SLICE("mg "), k.word, k.coded ? SLICE(" b") : SLICE(""),
                             slice_is(slice_of(peek, len), "1") ? SLICE(" v f t c u MB\r\n")
                                                                : slice_of(flags, strlen(flags)) };

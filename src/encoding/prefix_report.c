@@ -33,6 +33,12 @@ static const char *const measure_names[PREFIX_MEASURES] = {
     [PREFIX_MISS_SAMPLES] = "miss_samples",
     [PREFIX_BURSTS] = "store_bursts",
     [PREFIX_REDUNDANT] = "redundant_stores",
+    [PREFIX_REFILL_BURSTS] = "refill_bursts",
+    [PREFIX_REFILL_REDUNDANT] = "refill_redundant_stores",
+    [PREFIX_LATE_BURSTS] = "refill_late_bursts",
+    [PREFIX_BURST_SECONDS] = "burst_seconds",
+    [PREFIX_WAITS_SAVED] = "refill_saved",
+    [PREFIX_WAITS_IN_VAIN] = "refill_in_vain",
 };
 
 enum prefix_measure

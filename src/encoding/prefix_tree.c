@@ -21,9 +21,11 @@
 #define FEW            2.5  /* keys or samples that may be chance */
 
 /* The measures in which a prefix can stand out. */
-static const enum prefix_measure weights[] = { PREFIX_ITEMS,    PREFIX_MEMORY, PREFIX_BYTES,
-                                               PREFIX_READS,    PREFIX_WRITES, PREFIX_EVICTIONS,
-                                               PREFIX_REDUNDANT };
+static const enum prefix_measure weights[] = { PREFIX_ITEMS,        PREFIX_MEMORY,
+                                               PREFIX_BYTES,        PREFIX_READS,
+                                               PREFIX_WRITES,       PREFIX_EVICTIONS,
+                                               PREFIX_REDUNDANT,    PREFIX_REFILL_REDUNDANT,
+                                               PREFIX_WAITS_IN_VAIN };
 #define WEIGHTS (sizeof weights / sizeof weights[0])
 
 struct prefix_tree *
@@ -283,6 +285,24 @@ name_stands_out(const struct choice *c, unsigned i)
     return false;
 }
 
+/* True if the node has most of its parent's stampedes, or waits in vain. */
+static bool
+node_has_stampedes(const struct choice *c, unsigned i)
+{
+    static const enum prefix_measure measures[] = { PREFIX_REDUNDANT, PREFIX_REFILL_REDUNDANT,
+                                                    PREFIX_WAITS_IN_VAIN };
+    const struct branch *own = &c->branch[i];
+    const struct branch *parent = &c->branch[c->tree->node[i].parent];
+
+    for (size_t m = 0; m < sizeof measures / sizeof *measures; m++) {
+        if (share_of(own, parent, measures[m]) >= SHARE_VERSION * c->scale &&
+            share_of(own, c->branch, measures[m]) >= c->least) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A number in the middle gets a row only on the way to a name, and if it is one of a few. */
 static bool
 node_deserves_row(const struct choice *c, unsigned i)
@@ -297,8 +317,7 @@ node_deserves_row(const struct choice *c, unsigned i)
     if (n->kind == KEY_PREFIX_NAME) {
         return name_stands_out(c, i);
     }
-    if (share_of(own, &c->branch[n->parent], PREFIX_REDUNDANT) >= SHARE_VERSION * c->scale &&
-        share_of(own, c->branch, PREFIX_REDUNDANT) >= c->least) {
+    if (node_has_stampedes(c, i)) {
         return true; /* it may be a pool's prefix, and its parent another pool's */
     }
     if (n->kind == KEY_PREFIX_NAMESPACE && has_keys && of_all >= SHARE_NAMESPACE) {

@@ -39,8 +39,14 @@ enum prefix_measure {
     PREFIX_SAMPLES,                                    /* behind the traffic */
     PREFIX_READ_SAMPLES,
     PREFIX_MISS_SAMPLES,
-    PREFIX_BURSTS,      /* see node/stats/stampedes.h */
-    PREFIX_REDUNDANT,   /* stores in those */
+    PREFIX_BURSTS,        /* see node/stats/stampedes.h */
+    PREFIX_REDUNDANT,     /* stores in those */
+    PREFIX_REFILL_BURSTS, /* the same two in pools with refill */
+    PREFIX_REFILL_REDUNDANT,
+    PREFIX_LATE_BURSTS,   /* those of them that came after the pool's time */
+    PREFIX_BURST_SECONDS, /* from the first miss to the first store, added up for all bursts */
+    PREFIX_WAITS_SAVED,
+    PREFIX_WAITS_IN_VAIN,
     PREFIX_OLD_COUNT,   /* PREFIX_OLD_MISSES, but not as a rate */
     PREFIX_OLD_SAMPLES, /* one for each cause */
     PREFIX_HOT_SAMPLES = PREFIX_OLD_SAMPLES + PREFIX_CAUSES, /* likewise */

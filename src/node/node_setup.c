@@ -73,6 +73,7 @@ worker_free(struct worker *w)
     }
     store_ctx_free(w->ctx);
     free(w->pool_counts);
+    free(w->refill_held);
     free(w->login_state);
     free(w->slow);
     free(w->clients);
@@ -219,6 +220,7 @@ node_init_usage(struct node *n)
     n->stats_survey = stats_survey_new();
     n->prefix_traffic = prefix_traffic_new(n->store, n->settings->admin.dump_enabled);
     n->stampedes = calloc(1, sizeof *n->stampedes);
+    n->on_refill_wait = stampedes_count_wait;
     n->slow_history = calloc(1, sizeof *n->slow_history);
     n->apps = app_stats_new();
     n->findings = own_findings_new(n->settings);

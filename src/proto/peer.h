@@ -78,7 +78,8 @@
  *
  *   AWAIT     has that read's key, and its claim as word.  Asks for an empty AWAIT with the same id
  *             when the claim ends, or after wait_usec.  If that is 0, the reader has got the miss
- *             instead.  With DROP, the holder gives the claim back.  These two get no reply
+ *             instead.  With DROP, the holder gives the claim back; LEFT adds that it has closed
+ *             its connection.  These get no reply
  *
  * Only from a gateway, or to one (gateway/gateway.h):
  *
@@ -178,6 +179,7 @@ enum {
     PEER_BUSIER = 1,  /* of PONG: the load of the node that has pinged explains delays */
     PEER_DROP = 1,    /* of PULL and AWAIT */
     PEER_SHARE = 2,   /* of PULL */
+    PEER_LEFT = 2,    /* of AWAIT with DROP; a node without CAN_LEFT_CLAIMS ignores it */
     PEER_PREFIXES = 1, /* of REMOVALS with RELAYED: the notes are deletions by prefix */
     PEER_REFUSED = 2, /* of MERGED, VERDICTS and PART */
     PEER_FETCH = 2,   /* of RESYNC */

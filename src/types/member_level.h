@@ -51,6 +51,7 @@ enum member_capability {
     CAN_HIDE = 6,   /* announces CLUSTER_HIDES until it has offered the records of its files */
     CAN_MISSES = 6, /* takes the records of record_is_miss() */
     CAN_QUEUE_DELETES = 6, /* queues the records of record_is_region_delete() */
+    CAN_LEFT_CLAIMS = 6,   /* takes AWAIT with PEER_LEFT */
 };
 
 /* The bits of features that each level has added. The releases test them one by one. */

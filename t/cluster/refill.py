@@ -72,12 +72,20 @@ def computations(servers, protocol, key):
         return 1 + sum(not read.result() for read in reads)
 
 
+def reads_after_a_close(servers, protocol, key):
+    """The clocks are paused, so only the end of a claim ends a wait."""
+    for server in servers * 3:
+        with contextlib.ExitStack() as stack:
+            tap.ok(not reader(stack, server, protocol)(key), protocol + ": no wait after a close")
+
+
 def all_protocols_compute_once(servers):
     with contextlib.ExitStack() as stack:
         for server in servers:
             stack.enter_context(server.clock_paused())
         for protocol in ("text", "meta", "binary", "redis", "http"):
             tap.is_(computations(servers, protocol, b"page:" + protocol.encode()), 1, protocol)
+            reads_after_a_close(servers, protocol, b"page:flag:" + protocol.encode())
 
 
 def single_server_computes_once():
@@ -89,7 +97,7 @@ def single_server_computes_once():
             tap.is_(second.get(b"page:never"), None, "a wait ends without a write")
         row = next(pool for pool in json.loads(server.ctl("pools", "--json")[1])["pools"]
                    if pool["name"] == "pages")
-        tap.is_(row["misses"], 5 * 2 + 2, "each read counts once")
+        tap.is_(row["misses"], 5 * 5 + 2, "each read counts once")
         tap.ok(row["refill_saved"] > 0 and row["refill_in_vain"] <= 1, "the figures", row)
         tap.ok("SAVED" in server.ctl("pools")[1], "pools shows them")
 
@@ -102,6 +110,16 @@ def node_and_gateways_compute_once():
             tap.ok(poll(lambda g=gateway: all(g.once(b"set other 0 0 1\r\nx\r\n") == b"STORED\r\n"
                                               for _ in range(6))), "each thread forwards")
         all_protocols_compute_once([one, c.node(0), two])
+
+
+def gateway_of_a_tenant_computes_once():
+    """Its HTTP requests share no connection to the workers."""
+    with pools_file("pages prefix=page: prefix=other refill=300ms users=shop") as pools, \
+            Cluster(1, pools_file=pools) as c, c.gateway(*PORTS, "--tenant=shop") as gateway:
+        tap.ok(poll(lambda: all(gateway.once(b"set other 0 0 1\r\nx\r\n") == b"STORED\r\n"
+                                for _ in range(6))), "each thread forwards")
+        with c.node(0).clock_paused():
+            tap.is_(computations([gateway], "http", b"page:1"), 1, "one computation")
 
 
 def gateway_with_a_prefix_answers_under_the_sent_key():
@@ -118,4 +136,4 @@ def gateway_with_a_prefix_answers_under_the_sent_key():
 if __name__ == "__main__":
     program_exists()
     tap.run([single_server_computes_once, node_and_gateways_compute_once,
-             gateway_with_a_prefix_answers_under_the_sent_key])
+             gateway_of_a_tenant_computes_once, gateway_with_a_prefix_answers_under_the_sent_key])

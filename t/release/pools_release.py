@@ -195,9 +195,40 @@ def older_gateway_misses_at_once_in_a_pool_with_refill():
                             g.figure("near_hits") > 0), "it keeps the pool's other options")
 
 
+def claim_at_an_older_primary_ends_with_its_connection():
+    with tempfile.NamedTemporaryFile("w") as pools:
+        print("pages prefix=page: refill=800ms", file=pools, flush=True)
+        with Cluster(1, pools_file=pools.name, program=OLD["0.5.0"]) as c, \
+                c.gateway("-t", "1") as gateway:
+            def waits():
+                return int(stats_of(c.node(0))["pages:refill_in_vain"])
+
+            def stats_of(node):
+                with node.conn() as conn:
+                    return conn.stats(b"pools")
+
+            def is_barred():
+                """Two readers overlap, and the first one closes."""
+                with gateway.conn() as second:
+                    with gateway.conn() as first:
+                        first.get(b"page:hot")
+                        before = gateway.figure("forwarded")
+                        second.send(b"get page:hot\r\n")
+                        assert poll(lambda: gateway.figure("forwarded") > before)
+                    second.line()
+                return waits() > 0
+
+            assert poll(lambda: len(write(gateway, records(b"ready", 30))) == 30)
+            tap.is_([gateway.once(b"get page:flag\r\n") for _ in range(3)], [b"END\r\n"] * 3,
+                    "three requests in turn")
+            tap.is_(waits(), 0, "none waits in vain")
+            tap.ok(poll(is_barred), "the claim on a hot flag runs out, which ends the waits")
+
+
 if __name__ == "__main__":
     program_exists()
     tap.run([file_keeps_its_meaning, options_of_refill_and_regions_keep_their_meaning,
              saved_pools_stay_in_force, upgrade_keeps_keys_shares_and_rights,
              key_prefix_needs_nothing_of_the_nodes,
-             older_gateway_misses_at_once_in_a_pool_with_refill])
+             older_gateway_misses_at_once_in_a_pool_with_refill,
+             claim_at_an_older_primary_ends_with_its_connection])

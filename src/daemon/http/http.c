@@ -51,8 +51,6 @@ struct http {
     char name[CLUSTER_NODE_MAX + 1];
 };
 
-static __thread uint64_t connection_number; /* each has a thread of its own */
-
 /* One request while it is being read. */
 struct visit {
     struct http_body body;
@@ -358,7 +356,7 @@ http_on_request(void *arg, struct MHD_Connection *connection, const char *url, c
         return MHD_NO; /* while it sent the body */
     }
     http_conns_note(&h->port.conns, connection, 0);
-    q.connection = h->answering++ < HTTP_CONNECTIONS_MAX / 2 ? connection_number : 0;
+    q.may_wait = h->answering++ < HTTP_CONNECTIONS_MAX / 2;
     http_body_answer(&h->bodies, &v->body, &q, &r);
     h->answering--;
     if (r.stream && strcmp(method, "HEAD") != 0) {
@@ -372,14 +370,14 @@ http_on_request(void *arg, struct MHD_Connection *connection, const char *url, c
 static void *
 http_on_target(void *arg, const char *target, struct MHD_Connection *connection)
 {
-    static _Atomic uint64_t connections;
+    static __thread bool is_named; /* each connection has a thread of its own */
     size_t len = strlen(target) + 1;
     struct visit *v = calloc(1, sizeof *v + len);
 
     http_conns_note(&((struct http *)arg)->port.conns, connection, clock_now());
     http_allow_silence(connection, HTTP_SILENCE_MAX);
-    if (connection_number == 0) {
-        connection_number = ++connections;
+    if (!is_named) {
+        is_named = true;
         (void)pthread_setname_np(pthread_self(), "mp-http");
     }
     if (v != NULL) {

@@ -3,12 +3,34 @@
 #include "daemon/client/internal_client.h"
 #include "daemon/http/http_conns.h"
 #include "daemon/peer/member_query.h"
+#include "node/core/node.h"
 #include "node/core/tenant.h"
+
+#include <stdlib.h>
 
 /* The local timeout allows for commands forwarded to other nodes. */
 #define HERE_TIMEOUT  (10 * USEC_PER_SEC)
 #define WAITING_MAX   (HTTP_CONNECTIONS_MAX - 16) /* leaves room for event streams and /health */
 #define GATHER_MAX    16384u /* bytes: shorter parts are sent together */
+
+/* The local connection of a thread that may hold a claim. */
+struct kept {
+    struct text_client link;
+    struct buf act_as; /* the line that has limited its rights, or empty */
+};
+
+static pthread_key_t kept_key;
+static bool has_kept_key;
+
+static void
+kept_free(void *arg)
+{
+    struct kept *k = arg;
+
+    text_client_close(&k->link);
+    buf_free(&k->act_as);
+    free(k);
+}
 
 void
 http_backend_init(struct http_backend *backend, struct internal_client *internal,
@@ -16,6 +38,7 @@ http_backend_init(struct http_backend *backend, struct internal_client *internal
 {
     *backend = (struct http_backend){ .internal = internal, .members = members };
     pthread_mutex_init(&backend->lock, NULL);
+    has_kept_key = has_kept_key || pthread_key_create(&kept_key, kept_free) == 0;
 }
 
 void
@@ -87,15 +110,20 @@ backend_take(struct http_backend *backend, struct text_client *ret)
     return found;
 }
 
-/* Returns a fully read connection to the pool, or closes it. */
+/* Releases a buffer that a large value has grown. */
 static void
-backend_give(struct http_backend *backend, struct text_client *a)
+backend_shrink(struct text_client *a)
 {
-    /* Release a buffer that a large value has grown. */
     if (a->in.cap > 16 * GATHER_MAX) {
         buf_free(&a->in);
         a->used = 0;
     }
+}
+
+/* Returns a fully read connection to the pool, or closes it. */
+static void
+backend_give(struct http_backend *backend, struct text_client *a)
+{
     pthread_mutex_lock(&backend->lock);
     if (backend->count < HTTP_BACKEND_IDLE) {
         backend->idle[backend->count++] = *a;
@@ -177,6 +205,60 @@ backend_receive(struct text_client *a, struct buf *ret, struct err_detail *d)
     return e;
 }
 
+static bool
+kept_describe(const struct http_backend_user *user, struct buf *out)
+{
+    return user->tenant == NULL || tenant_write_local_act_as(tenant_follow(user->tenant), out);
+}
+
+/* Takes the thread's connection if it has the user's rights.  The requests of a proxy may come from
+ * several users. */
+static bool
+kept_take(const struct http_backend_user *user, struct text_client *ret)
+{
+    struct kept *k = has_kept_key ? pthread_getspecific(kept_key) : NULL;
+    struct buf act_as = { 0 };
+    bool fits =
+        k != NULL && kept_describe(user, &act_as) &&
+        slice_eq(slice_of(act_as.ptr, act_as.len), slice_of(k->act_as.ptr, k->act_as.len)) &&
+        pthread_setspecific(kept_key, NULL) == 0;
+
+    buf_free(&act_as);
+    if (fits) {
+        *ret = k->link;
+        buf_free(&k->act_as);
+        free(k);
+    }
+    return fits;
+}
+
+/* Gives the connection to the thread, in place of any other.  Closes it if out of memory. */
+static void
+kept_give(const struct http_backend_user *user, struct text_client *a)
+{
+    struct kept *before = has_kept_key ? pthread_getspecific(kept_key) : NULL;
+    struct kept *k = has_kept_key ? calloc(1, sizeof *k) : NULL;
+
+    if (k == NULL) {
+        text_client_close(a);
+        return;
+    }
+    k->link = *a;
+    if (!kept_describe(user, &k->act_as) || pthread_setspecific(kept_key, k) != 0) {
+        kept_free(k);
+    } else if (before != NULL) {
+        kept_free(before);
+    }
+}
+
+static bool
+reply_may_claim(const struct http_backend *backend, struct slice reply)
+{
+    const struct pools *pools = settings_pools(backend->internal->node->settings);
+
+    return pools != NULL && pools->has_refill && slice_starts(reply, SLICE("EN "));
+}
+
 err_t
 http_backend_ask(void *arg, const struct slice *part, size_t parts, struct buf *ret,
                  struct err_detail *d)
@@ -185,9 +267,11 @@ http_backend_ask(void *arg, const struct slice *part, size_t parts, struct buf *
     struct http_backend *backend = user->backend;
     bool is_pooled = user->tenant == NULL;
     struct text_client a = { 0 };
+    bool was_kept = kept_take(user, &a);
+    size_t start = ret->len;
     err_t e = ERR_OK;
 
-    if (!is_pooled || !backend_take(backend, &a)) {
+    if (!was_kept && (!is_pooled || !backend_take(backend, &a))) {
         e = http_backend_open(user, &a, d);
     }
     if (!e) {
@@ -196,7 +280,11 @@ http_backend_ask(void *arg, const struct slice *part, size_t parts, struct buf *
     if (!e) {
         e = backend_receive(&a, ret, d);
     }
-    if (!e && is_pooled) {
+    backend_shrink(&a);
+    if (!e &&
+        (was_kept || reply_may_claim(backend, slice_of(ret->ptr + start, ret->len - start)))) {
+        kept_give(user, &a);
+    } else if (!e && is_pooled) {
         backend_give(backend, &a);
     } else {
         text_client_close(&a);

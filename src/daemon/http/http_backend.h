@@ -1,6 +1,9 @@
 /*
  * http_backend.h - sends the queries of HTTP threads to this node or to other nodes.
  *
+ * A claim on a missing key (node/core/refill.h) belongs to a local connection.  So a thread keeps
+ * the one on which it has missed, and closes it when the thread ends with its HTTP connection.
+ *
  * It uses internal_client.h and member_query.h.  Any thread, until http_backend_fini().  Tested in
  * t/system/http_api.py.
  */

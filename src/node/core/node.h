@@ -142,6 +142,7 @@ struct node {
     struct stats_survey  *stats_survey;    /* node/stats/stats_survey.c: "stats prefixes" */
     struct prefix_traffic *prefix_traffic; /* node/stats/prefix_traffic.h */
     struct stampedes     *stampedes;  /* node/stats/stampedes.h */
+    void (*on_refill_wait)(struct worker *w, struct slice key, bool is_saved); /* likewise */
     struct slow_commands_history *slow_history; /* node/stats/slow_commands.h: "stats slow" */
     struct app_stats     *apps;       /* node/core/app_stats.h: "stats apps" */
     struct watches       *watches;    /* node/stats/watch.h: "watch" */

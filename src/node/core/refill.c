@@ -9,11 +9,15 @@
 #include <string.h>
 
 #define AHEAD_MAX (4 * CLAIM_TICK) /* by which claim_start() may be later than the clock */
+#define NOTICED                                                                                    \
+    (10 * USEC_PER_MSEC) /* a shorter wait may only have overtaken the holder's close              \
+                          */
 
 struct refill_wait {
     struct claim_wait wait;
     uint64_t rank;    /* refill_rank(), for a blocked client */
     uint64_t request; /* the id of a PEER_AWAIT */
+    usec_t began;
     uint8_t key_len;
     char key[KEY_MAX];
 };
@@ -30,19 +34,19 @@ pool_count(struct worker *w, struct slice key, enum pool_count which)
 
 /* -- the client's process ---------------------------------------------------------------------- */
 
-/* The connections of the HTTP port share sessions, so their reads name them in the opaque. */
+/* The HTTP port marks a read with the opaque 0 if it can spare no thread for a wait. */
 static bool
-read_is_http(const struct client *d, const struct command *c)
+read_is_urgent(const struct client *d, const struct command *c)
 {
-    return d->accepts == SESSION_TRUSTED && c->op == OP_META_GET && c->meta.mode == 'N';
+    return d->accepts == SESSION_TRUSTED && c->op == OP_META_GET && c->meta.mode == 'N' &&
+           slice_is(c->meta.opaque, "0");
 }
 
 /* A holder is remembered as a claim on this hash, in the table of its own process. */
 static uint64_t
 holder_hash(const struct client *d, const struct command *c, const struct reply_claim *claim)
 {
-    uint64_t part[] = { store_hash(c->key), claim->word,
-                        read_is_http(d, c) ? store_hash(c->meta.opaque) : d->refill->id };
+    uint64_t part[] = { store_hash(c->key), claim->word & ~REFILL_TABLE_FINAL, d->refill->id };
 
     return hash_bytes(part, sizeof part);
 }
@@ -65,8 +69,21 @@ reader_begin(struct client *d, const struct reply_claim *claim)
     return d->refill != NULL;
 }
 
+/* Lets the claim end with the connection. Without memory for that, it ends at its deadline. */
+static void
+held_add(struct client *d, struct slice key, const struct reply_claim *claim, node_id primary)
+{
+    struct worker *w = d->worker;
+    struct refill_held_claim held = { claim->word, w->now + claim->refill_usec, primary, key };
+
+    if (w->refill_held != NULL || (w->refill_held = refill_held_new()) != NULL) {
+        refill_held_add(w->refill_held, &d->refill->held, &held);
+    }
+}
+
 bool
-refill_hold(struct client *d, const struct command *c, const struct reply_claim *claim)
+refill_hold(struct client *d, const struct command *c, const struct reply_claim *claim,
+            node_id primary)
 {
     struct worker *w = d->worker;
     uint64_t rank = refill_rank(claim);
@@ -78,6 +95,7 @@ refill_hold(struct client *d, const struct command *c, const struct reply_claim 
                           w->now + claim->refill_usec, &unused) == REFILL_TABLE_NOTHING) {
         return false;
     }
+    held_add(d, c->key, claim, primary);
     d->refill->rank = refill_has_precedence(d, rank) ? d->refill->rank : rank;
     if (d->blocked == BLOCKED_REFILL) {
         struct refill_wait *own = (struct refill_wait *)client_find_deferred(d, DEFERRED_CLAIM);
@@ -98,8 +116,8 @@ refill_wait_limit(struct client *d, const struct command *c, const struct reply_
     usec_t deadline = w->now + claim->left_usec;
     uint64_t unused;
 
-    if (d->is_datagram || (read_is_http(d, c) && slice_is(c->meta.opaque, "0")) ||
-        !reader_begin(d, claim) || refill_has_precedence(d, refill_rank(claim)) ||
+    if (d->is_datagram || read_is_urgent(d, c) || !reader_begin(d, claim) ||
+        refill_has_precedence(d, refill_rank(claim)) ||
         refill_table_find(w->node->refills, holder_hash(d, c, claim), w->now, &unused)) {
         return 0;
     }
@@ -114,21 +132,32 @@ answer_write(uint64_t request, char out[PEER_HEADER])
     peer_write_header(&(struct peer_frame){ .type = PEER_AWAIT, .id = request }, out);
 }
 
-/* A reader that is woken without a value may wait on, and so counts later. */
+/* A reader that is woken without a value may wait on, and so counts later. But one reader takes
+ * over from a holder that has gone. */
+static void
+wait_count(struct worker *w, const struct refill_wait *own)
+{
+    struct slice key = slice_of(own->key, own->key_len);
+    uint64_t hash = store_hash(key);
+    bool is_saved = worker_has_value(w, key, hash);
+
+    if (is_saved || w->now >= own->wait.until ||
+        (w->now - own->began >= NOTICED &&
+         refill_table_take_loss(w->node->refills, hash, w->now))) {
+        pool_count(w, key, is_saved ? POOL_REFILLS_SAVED : POOL_REFILLS_IN_VAIN);
+        w->node->on_refill_wait(w, key, is_saved);
+    }
+}
+
 static void
 wait_on_end(struct claim_wait *wait)
 {
     const struct refill_wait *own = (const struct refill_wait *)wait;
     struct client *d = wait->deferred.client;
     struct worker *w = d->worker;
-    struct slice key = slice_of(own->key, own->key_len);
     char answer[PEER_HEADER];
 
-    if (worker_has_value(w, key, store_hash(key))) {
-        pool_count(w, key, POOL_REFILLS_SAVED);
-    } else if (w->now >= wait->until) {
-        pool_count(w, key, POOL_REFILLS_IN_VAIN);
-    }
+    wait_count(w, own);
     if (d->serve == NULL) {
         claim_wait_unblock(wait);
         return;
@@ -151,6 +180,7 @@ wait_begin(struct client *d, struct slice key, uint64_t claim, usec_t until)
 
     if (own != NULL) {
         own->wait.on_end = wait_on_end;
+        own->began = w->now;
         own->key_len = (uint8_t)key.len;
         memcpy(own->key, key.ptr, key.len);
         claim_wait_cut(&own->wait, until);
@@ -158,7 +188,7 @@ wait_begin(struct client *d, struct slice key, uint64_t claim, usec_t until)
     return own;
 }
 
-/* Ends a claim without a value. One of its readers takes the next. */
+/* Ends a claim that no client has got. One of its readers takes the next. */
 static void
 claim_drop(struct worker *w, struct slice key, uint64_t claim)
 {
@@ -167,6 +197,14 @@ claim_drop(struct worker *w, struct slice key, uint64_t claim)
 
     if (cell != NULL &&
         (claim_replace(cell, claim, 0) || claim_replace(cell, claim | CLAIM_AWAITED, 0))) {
+        claim_wait_wake(w);
+    }
+}
+
+void
+refill_leave(struct worker *w, struct slice key, uint64_t claim)
+{
+    if (refill_table_leave(w->node->refills, store_hash(key), claim, w->now)) {
         claim_wait_wake(w);
     }
 }
@@ -235,6 +273,10 @@ refill_serve(struct client *peer, const struct peer_frame *f, struct slice key)
     if (claim_deadline(f->word) == 0 || (f->word & (CLAIM_BARRED | CLAIM_VACANT)) != 0 ||
         !tenant_reads(tenant_follow(peer->tenant), key)) {
         return true; /* the sender reads again at its deadline */
+    }
+    if (f->flags & PEER_LEFT) {
+        refill_leave(w, key, f->word & ~CLAIM_AWAITED);
+        return true;
     }
     if (f->flags & PEER_DROP) {
         claim_drop(w, key, f->word);
@@ -315,6 +357,10 @@ refill_miss(struct exec_ctx *x, const struct command *c, const struct pool *pool
     if (result == REFILL_TABLE_CLAIMED) {
         claim.left_usec = (uint32_t)(claim_deadline(claim.word) - w->now);
     }
+    if (result == REFILL_TABLE_TAKEN && x->client->serve != NULL &&
+        reader_begin(x->client, &claim)) {
+        held_add(x->client, c->key, &claim, 0); /* in case that whole process goes */
+    }
     if (x->client->serve != NULL || x->request != 0) {
         r->code = RPL_CLAIMED;
         r->claim = claim;
@@ -324,7 +370,7 @@ refill_miss(struct exec_ctx *x, const struct command *c, const struct pool *pool
         r->code = RPL_NOTHING;
         return false;
     }
-    if (result == REFILL_TABLE_TAKEN && !refill_hold(x->client, c, &claim)) {
+    if (result == REFILL_TABLE_TAKEN && !refill_hold(x->client, c, &claim, 0)) {
         claim_drop(w, c->key, claim.word);
     }
     return true;

@@ -6,6 +6,8 @@
  * A client of the primary is blocked meanwhile. For a client elsewhere, the primary describes the
  * claim, and that client's own node or gateway waits (node/forward/refill_read.h).
  *
+ * A claim also ends when its holder's connection closes, and one waiting reader takes it over.
+ *
  * The process that has a client decides whether it may wait:
  * - never for a claim of its own
  * - for one refill time in all, until its input is answered and new input arrives
@@ -18,6 +20,7 @@
 #pragma once
 #include "node/core/claim.h"
 #include "node/core/exec_ctx.h"
+#include "node/core/refill_held.h"
 
 /* -- the primary ------------------------------------------------------------------------------- */
 
@@ -31,6 +34,8 @@ bool refill_miss(struct exec_ctx *x, const struct command *c, const struct pool 
                  struct reply *r);
 /* Counts a miss that refill_miss() has left out, for a reader that does not wait after all. */
 void refill_count_miss(struct worker *w, struct slice key);
+/* Ends the claim of a holder that has gone. */
+void refill_leave(struct worker *w, struct slice key, uint64_t claim);
 /* Executes a PEER_AWAIT. Returns false if it is malformed. */
 bool refill_serve(struct client *peer, const struct peer_frame *f, struct slice key);
 
@@ -58,13 +63,16 @@ refill_stored(struct worker *w, const struct store_txn *t)
 /* What a client's current input has met. */
 struct refill_reader {
     uint64_t id;   /* in this process */
+    uint64_t held; /* its list in refill_held.h; it outlasts the input */
     usec_t until;  /* it waits no longer for any claim; 0: not set yet */
     usec_t left;   /* of that time, while its primary fails over; else 0 */
     uint64_t rank; /* of its oldest claim; 0: it has none */
 };
 
-/* Notes that the client has taken the claim. Returns false if it must give the claim back. */
-bool refill_hold(struct client *d, const struct command *c, const struct reply_claim *claim);
+/* Notes that the client has taken the claim from that primary, which is 0 for this node. Returns
+ * false if it must give the claim back. */
+bool refill_hold(struct client *d, const struct command *c, const struct reply_claim *claim,
+                 node_id primary);
 /* Returns until when the client may wait for the claim of another miss. It may be in the past. */
 usec_t refill_wait_limit(struct client *d, const struct command *c,
                          const struct reply_claim *claim);
@@ -90,6 +98,6 @@ static inline void
 refill_on_input(struct client *d, size_t n)
 {
     if (__builtin_expect(d->refill != NULL, 0) && d->in.rest.len == n && !d->deferred) {
-        *d->refill = (struct refill_reader){ .id = d->refill->id };
+        *d->refill = (struct refill_reader){ .id = d->refill->id, .held = d->refill->held };
     }
 }

@@ -5,6 +5,7 @@
 #define WAYS     8U
 #define BUCKETS  (REFILL_TABLE_CELLS / WAYS)
 #define ATTEMPTS 3U /* against other threads that change the bucket */
+#define KEY_TAG  (CLAIM_TAG & ~REFILL_TABLE_FINAL)
 
 struct refill_table {
     claim_cell bucket[BUCKETS][WAYS];
@@ -32,7 +33,14 @@ claim_end(uint64_t claim)
 static bool
 claim_is_of(uint64_t claim, uint64_t hash, usec_t now)
 {
-    return ((claim ^ hash) & CLAIM_TAG) == 0 && claim_end(claim) > now;
+    return ((claim ^ hash) & KEY_TAG) == 0 && claim_end(claim) > now;
+}
+
+/* With CLAIM_AWAITED, a vacant claim has a loss for refill_table_take_loss(). */
+static bool
+claim_is_vacant(uint64_t claim)
+{
+    return (claim & (CLAIM_BARRED | CLAIM_VACANT)) == CLAIM_VACANT;
 }
 
 /* Returns the key's cell, or else the one that it may take, or NULL. One pass reads each cell once,
@@ -87,14 +95,17 @@ refill_table_miss(struct refill_table *t, uint64_t hash, usec_t now, usec_t dead
     claim_cell *cell;
 
     for (unsigned i = 0; i < ATTEMPTS && (cell = cell_choose(t, hash, now, &seen)) != NULL; i++) {
-        bool is_known = claim_is_of(seen, hash, now);
+        bool is_seen = claim_is_of(seen, hash, now);
+        bool starts_again = is_seen && claim_is_vacant(seen) && !(seen & REFILL_TABLE_FINAL);
+        bool is_known = is_seen && !starts_again;
 
         if (is_known && claim_state(seen, now) != CLAIM_STATE_OPEN) {
             bar_renew(cell, seen, now);
             break;
         }
-        *ret = is_known ? seen & ~(CLAIM_AWAITED | CLAIM_VACANT)
-                        : claim_of(deadline, hash & CLAIM_TAG);
+        *ret = is_known
+                   ? seen & ~(CLAIM_AWAITED | CLAIM_VACANT)
+                   : claim_of(deadline, (hash & KEY_TAG) | (starts_again ? REFILL_TABLE_FINAL : 0));
         if (is_known && !(seen & CLAIM_VACANT)) {
             return REFILL_TABLE_CLAIMED;
         }
@@ -112,7 +123,8 @@ claim_after_write(uint64_t claim, usec_t now)
     if ((claim & (CLAIM_BARRED | CLAIM_RENEWABLE)) == CLAIM_BARRED) {
         return claim;
     }
-    if (claim_state(claim, now) == CLAIM_STATE_OPEN || !(claim & CLAIM_AWAITED)) {
+    if (claim_state(claim, now) == CLAIM_STATE_OPEN || claim_is_vacant(claim) ||
+        !(claim & CLAIM_AWAITED)) {
         return 0;
     }
     return claim_of(now + REFILL_TABLE_BAR, (claim & CLAIM_TAG) | CLAIM_BARRED);
@@ -142,7 +154,11 @@ static bool
 cell_vacate(claim_cell *cell, usec_t now)
 {
     for (uint64_t seen; claim_state(seen = atomic_load(cell), now) == CLAIM_STATE_OPEN;) {
-        if (claim_replace(cell, seen, (seen & ~CLAIM_AWAITED) | CLAIM_VACANT)) {
+        if (claim_is_vacant(seen)) {
+            break;
+        }
+        if (claim_replace(cell, seen,
+                          (seen & ~CLAIM_AWAITED) | CLAIM_VACANT | REFILL_TABLE_FINAL)) {
             return (seen & CLAIM_AWAITED) != 0;
         }
     }
@@ -167,4 +183,27 @@ refill_table_vacate_all(struct refill_table *t, usec_t now)
         is_awaited |= cell_vacate(&t->bucket[i / WAYS][i % WAYS], now);
     }
     return is_awaited;
+}
+
+bool
+refill_table_leave(struct refill_table *t, uint64_t hash, uint64_t claim, usec_t now)
+{
+    uint64_t seen = 0;
+    claim_cell *cell = refill_table_find(t, hash, now, &seen);
+
+    if (cell == NULL || claim_state(claim, now) != CLAIM_STATE_OPEN) {
+        return false;
+    }
+    return !claim_replace(cell, claim, claim | CLAIM_VACANT) &&
+           claim_replace(cell, claim | CLAIM_AWAITED, claim | CLAIM_AWAITED | CLAIM_VACANT);
+}
+
+bool
+refill_table_take_loss(struct refill_table *t, uint64_t hash, usec_t now)
+{
+    uint64_t seen = 0;
+    claim_cell *cell = refill_table_find(t, hash, now, &seen);
+
+    return cell != NULL && claim_is_vacant(seen) && (seen & CLAIM_AWAITED) &&
+           claim_replace(cell, seen, seen & ~CLAIM_AWAITED);
 }

@@ -165,6 +165,7 @@ struct worker {
     struct claim_waits    claims;
     uint64_t              refill_readers; /* clients that have met a claim: refill.h */
     usec_t                refill_claimed; /* when the last claim began */
+    struct refill_held   *refill_held;    /* owned; NULL before its first claim */
 };
 
 /* Returns the session that uses rx and tx, or NULL. Set by session.c. Any thread. */

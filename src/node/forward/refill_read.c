@@ -1,12 +1,15 @@
 #include "node/forward/refill_read.h"
 #include "node/core/claim_wait.h"
 #include "node/core/refill.h"
+#include "node/core/refill_table.h"
 #include "node/forward/forward.h"
 #include "node/forward/forward_retry.h"
 #include "node/forward/outcomes.h"
 #include "node/forward/sent_keys.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
+
+#include <stdlib.h>
 
 #define LOOK_EVERY (5 * USEC_PER_MSEC) /* for a read that no link wakes */
 
@@ -19,6 +22,39 @@ primary_tell(struct link *l, struct peer_frame f, struct slice key)
     if (l != NULL && l->state == LINK_UP) {
         (void)link_send_frame(l, &f, key.ptr);
     }
+}
+
+/*
+ * A primary without CAN_LEFT_CLAIMS gives each new holder a new deadline. The readers of a flag
+ * that is never stored would wait for each other without end. So this process notes its first wait
+ * for a key as a claim in its own table. After that deadline, it lets the primary's claim run out,
+ * which bars the key.
+ */
+static uint64_t
+waited_hash(struct slice key)
+{
+    return ~store_hash(key);
+}
+
+static void
+waited_note(const struct link *l, struct slice key, const struct reply_claim *claim)
+{
+    if (l != NULL && !peers_node_can(l, CAN_LEFT_CLAIMS)) {
+        const struct worker *w = l->peers->worker;
+        uint64_t unused;
+
+        (void)refill_table_miss(w->node->refills, waited_hash(key), w->now,
+                                w->now + claim->refill_usec, &unused);
+    }
+}
+
+static bool
+waited_too_long(const struct worker *w, struct slice key)
+{
+    uint64_t seen = 0;
+
+    return refill_table_find(w->node->refills, waited_hash(key), w->now, &seen) != NULL &&
+           claim_state(seen, w->now) != CLAIM_STATE_OPEN;
 }
 
 /* A retry is in no window, so its commands have to be read. */
@@ -118,6 +154,7 @@ read_wait(struct request *r, unsigned i, const struct command *c, const struct r
     struct peer_frame await = { .word = claim->word };
 
     if (one != NULL) {
+        waited_note(r->link, c->key, claim);
         one->rank = refill_rank(claim);
         await.id = one->id;
         await.wait_usec = (uint32_t)(until - now);
@@ -163,7 +200,7 @@ refill_read_take(struct request *r, unsigned i, struct reply_claim claim)
         if (d == NULL || read_wait(r, i, &k.c, &claim)) {
             return;
         }
-    } else if (d != NULL && refill_hold(d, &k.c, &claim)) {
+    } else if (d != NULL && refill_hold(d, &k.c, &claim, r->link ? r->link->node : 0)) {
         waits_review(d);
     } else {
         primary_tell(r->link, (struct peer_frame){ .flags = PEER_DROP, .word = claim.word },
@@ -172,6 +209,37 @@ refill_read_take(struct request *r, unsigned i, struct reply_claim claim)
     if (d != NULL) {
         miss_send(r, i, &k.c);
     }
+}
+
+static void
+claim_leave(struct worker *w, const struct refill_held_claim *held)
+{
+    if (held->primary == 0) {
+        refill_leave(w, held->key, held->word);
+        return;
+    }
+    struct link *l = peers_at(w->peers, view_find(w->view, held->primary));
+
+    if (l != NULL && (peers_node_can(l, CAN_LEFT_CLAIMS) || !waited_too_long(w, held->key))) {
+        primary_tell(l, (struct peer_frame){ .flags = PEER_DROP | PEER_LEFT, .word = held->word },
+                     held->key);
+    }
+}
+
+void
+refill_read_close(struct client *d)
+{
+    struct worker *w = d->worker;
+    struct refill_held_claim held;
+
+    while (d->refill != NULL && refill_held_take(w->refill_held, &d->refill->held, &held) &&
+           held.until + POOLS_REFILL_MAX > w->now) { /* pools differ in their times */
+        if (held.until > w->now) {
+            claim_leave(w, &held);
+        }
+    }
+    free(d->refill);
+    d->refill = NULL;
 }
 
 bool

@@ -16,6 +16,8 @@
 /* Takes the claim as the reply to the i-th command: fills its slot or takes it over. r has no link
  * if this node has become the primary. The client may have closed. */
 void refill_read_take(struct request *r, unsigned i, struct reply_claim claim);
+/* Ends the claims of a client that closes, at their primaries, and frees d->refill. */
+void refill_read_close(struct client *d);
 /* Handles the reply to a PEER_AWAIT. */
 bool refill_read_on_await(struct link *l, const struct peer_frame *f, struct slice body,
                           usec_t now);

@@ -11,6 +11,7 @@
 #include "node/flash/flash_read.h"
 #include "node/forward/forward_retry.h"
 #include "node/forward/peer_server.h"
+#include "node/forward/refill_read.h"
 #include "node/peer/peers.h"
 #include "node/session/dispatch.h"
 #include "node/session/login.h"
@@ -256,7 +257,7 @@ session_free(struct session *s)
     dispatch_release(&s->client_state);
     peer_server_free(s->client_state.worker, s->client_state.serve);
     free(s->client_state.sent_keys);
-    free(s->client_state.refill);
+    refill_read_close(&s->client_state);
     redis_session_free(s->client_state.redis);
     free(s->client_state.tenant);
     free(s->client_state.key_tenant);

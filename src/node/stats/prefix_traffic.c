@@ -132,8 +132,8 @@ prefix_traffic_count_miss(struct prefix_traffic *p, struct slice key, unsigned m
 }
 
 void
-prefix_traffic_count_burst(struct prefix_traffic *p, struct slice prefix, bool is_new,
-                           uint32_t stores, usec_t now)
+prefix_traffic_count_at(struct prefix_traffic *p, struct slice prefix,
+                        const double amount[PREFIX_MEASURES], usec_t now)
 {
     if (p->shows_keys && spin_try(&p->lock)) {
         traffic_age_locked(p, now);
@@ -142,8 +142,9 @@ prefix_traffic_count_burst(struct prefix_traffic *p, struct slice prefix, bool i
         double *own = prefix_tree_of_prefix(p->tree, prefix)->own;
 
         own[PREFIX_SAMPLES]++;
-        own[PREFIX_BURSTS] += is_new;
-        own[PREFIX_REDUNDANT] += stores;
+        for (unsigned m = PREFIX_READS; m < PREFIX_MEASURES; m++) {
+            own[m] += amount[m];
+        }
         spin_unlock(&p->lock);
     }
 }

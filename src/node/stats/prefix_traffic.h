@@ -26,9 +26,9 @@ void prefix_traffic_count(struct prefix_traffic *p, const struct command *c, enu
 /* Adds to a measure of misses, for miss_causes.h. */
 void prefix_traffic_count_miss(struct prefix_traffic *p, struct slice key, unsigned measure,
                                uint32_t weight, usec_t now);
-/* Counts redundant stores for stampedes.h, at exactly this prefix.  is_new: they begin a burst. */
-void prefix_traffic_count_burst(struct prefix_traffic *p, struct slice prefix, bool is_new,
-                                uint32_t stores, usec_t now);
+/* Counts a sample for stampedes.h, with an amount for each measure, at exactly this prefix. */
+void prefix_traffic_count_at(struct prefix_traffic *p, struct slice prefix,
+                             const double amount[PREFIX_MEASURES], usec_t now);
 /* Returns the factor, from 1, by which the samples of misses or of old misses may become rarer,
  * because there are plenty of recent ones. */
 uint32_t prefix_traffic_thinning(const struct prefix_traffic *p, bool of_old);

@@ -4,7 +4,8 @@
  * A sampled miss makes the node watch its key.  Later samples estimate the key's misses, and its
  * stores are counted exactly.  A store is redundant if it closely follows the one that created the
  * key, and an earlier miss accounts for it.  So writes without reads count nothing, nor do reads
- * without writes.  The counts go to prefix_traffic.h.
+ * without writes.  The time from the first miss to the creation is taken for that of the
+ * computation. The counts go to prefix_traffic.h, and so do the waits of node/core/refill.h.
  *
  * The workers share the table without a lock.  A race can only make a count inexact.
  *
@@ -21,9 +22,12 @@ struct stampedes {
     _Atomic uint16_t tag[STAMPEDES_SLOTS]; /* apart from the rest, because each store reads one */
     struct stampedes_key {
         _Atomic usec_t watched, created; /* times of the first sample, and of the last creation */
-        _Atomic int32_t misses;          /* estimated ones that no store has answered yet */
-        _Atomic uint16_t rewrites;       /* stores since the creation */
-        _Atomic int16_t chances;         /* samples of other keys that do not get the slot */
+        _Atomic usec_t missed;           /* of the first miss since that creation; 0: none */
+        _Atomic usec_t missed_last;
+        _Atomic usec_t took;       /* from the first miss to that creation */
+        _Atomic int32_t misses;    /* estimated ones that no store has answered yet */
+        _Atomic uint16_t rewrites; /* stores since the creation */
+        _Atomic int16_t chances;   /* samples of other keys that do not get the slot */
     } key[STAMPEDES_SLOTS];
 };
 
@@ -35,6 +39,8 @@ stampedes_tag(uint64_t hash)
 
 /* Counts a sampled miss, which stands for `weight` misses. */
 void stampedes_count_miss(struct worker *w, uint64_t hash, uint32_t weight);
+/* Counts a read that has waited for its missing key. */
+void stampedes_count_wait(struct worker *w, struct slice key, bool is_saved);
 /* The slow path of stampedes_count_store(). */
 void stampedes_note_store(struct worker *w, const struct command *c, bool was_present);
 

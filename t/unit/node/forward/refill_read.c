@@ -226,6 +226,85 @@ Test(refill_read, claim_of_a_closed_client_passes_on)
     cr_expect(says(&second[OTHER], GET, ""));
 }
 
+static void
+reconnect(unsigned node)
+{
+    drive_fini(&first[node]);
+    mesh_pump(&m);
+    mesh_client(&m, node, &first[node]);
+}
+
+Test(refill_read, no_read_waits_for_a_holder_that_has_closed)
+{
+    pools_set("pages prefix=p refill=300ms near=10s\n");
+    for (unsigned i = 0; i < NODES; i++, keys_renew()) {
+        for (unsigned request = 0; request < 4; request++) {
+            cr_expect(says(&first[i], "get @ $\r\n", MISS), "%u %u", i, request);
+            cr_expect(says(&first[i], "get #\r\n", MISS), "%u %u", i, request);
+            reconnect(i);
+        }
+    }
+    cr_expect(zero(u64, count(POOL_REFILLS_IN_VAIN)));
+}
+
+Test(refill_read, one_waiter_takes_over_from_a_holder_that_closes)
+{
+    for (unsigned holder = 0; holder < NODES; holder++, keys_renew()) {
+        unsigned misses = 0, hits = 0;
+
+        cr_expect(says(&first[holder], GET, MISS));
+        for (unsigned i = 0; i < NODES; i++) {
+            cr_expect(says(&second[i], GET, ""));
+        }
+        mesh_wait(&m, MS(20));
+        reconnect(holder);
+        mesh_wait(&m, MS(20));
+        cr_expect(says(&first[holder], SET, "STORED\r\n"));
+        for (unsigned i = 0; i < NODES; i++) {
+            misses += got(&second[i], MISS);
+            hits += got(&second[i], HIT);
+        }
+        cr_expect(misses == 1 && hits == 2, "%u", holder);
+    }
+    cr_expect(eq(u64, count(POOL_REFILLS_IN_VAIN), 3));
+    cr_expect(eq(u64, count(POOL_REFILLS_SAVED), 6));
+}
+
+Test(refill_read, closed_reader_does_not_bar_a_later_stampede)
+{
+    cr_expect(says(&first[GATEWAY], GET, MISS));
+    reconnect(GATEWAY);
+    mesh_wait(&m, MS(1000));
+    cr_expect(says(&first[OTHER], GET, MISS) && says(&second[GATEWAY], GET, ""));
+}
+
+Test(refill_read, overlapping_readers_of_an_absent_flag_stop_waiting)
+{
+    struct drive *holder = &first[GATEWAY], *next = &second[GATEWAY];
+    unsigned waits = 0;
+
+    cr_expect(says(holder, GET, MISS));
+    for (unsigned request = 0; request < 20; request++) {
+        struct drive *closing = holder;
+
+        waits += says(next, GET, "");
+        mesh_wait(&m, MS(50));
+        drive_fini(closing);
+        mesh_client(&m, GATEWAY, closing);
+        cr_expect(got(next, MISS), "%u", request);
+        holder = next;
+        next = closing;
+    }
+    cr_expect(le(uint, waits, 8));
+}
+
+Test(refill_read, claims_end_with_the_link_of_their_gateway)
+{
+    cr_expect(says(&first[GATEWAY], GET, MISS) && says(&second[OTHER], GET, ""));
+    mesh_break(&m, GATEWAY, PRIMARY);
+    cr_expect(got(&second[OTHER], MISS));
+}
+
 Test(refill_read, pipeline_waits_once)
 {
     for (unsigned i = 0; i < NODES; i++, keys_renew()) {
