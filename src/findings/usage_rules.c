@@ -1,10 +1,12 @@
 #include "findings/usage_rules.h"
 #include "encoding/tokenize.h"
 #include "findings/server_rules.h"
+#include "types/pools.h"
 
 #include <ctype.h>
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define FLOOD       0.6 /* of the written bytes */
 #define LARGE       0.3 /* of the used room */
@@ -14,6 +16,11 @@
 #define OPTION_MAX  (8 + 3 * KEY_PREFIX_MAX)
 #define OPTIONS_MAX 160 /* bytes of a pool's options that a proposed line can repeat */
 #define STEM_MAX    32  /* letters of a proposed name */
+
+#define IN_VAIN         10  /* recent waits */
+#define REFILL_USUAL    0.3 /* seconds */
+#define REFILL_MOST     (POOLS_REFILL_MAX / 1e6)
+#define PREFIX_NAME_MAX (KEY_PREFIX_TEXT_MAX(KEY_PREFIX_MAX) + 2)
 
 static struct slice
 options_of(const struct pool_sum_row *pool)
@@ -250,6 +257,25 @@ waste_check(struct finding_list *l, const struct prefix_tree_node *n, double sha
     }
 }
 
+/* -- stampedes --------------------------------------------------------------------------------- */
+
+/* Returns the pool's refill in seconds, or 0. */
+static double
+refill_of(const struct pool_sum_row *pool)
+{
+    for (struct slice rest = options_of(pool); rest.len > 0;) {
+        struct slice word = token_next(&rest);
+
+        if (slice_starts(word, SLICE("refill="))) {
+            char *unit;
+            double time = strtod(word.ptr + strlen("refill="), &unit);
+
+            return time / (*unit == 'u' ? 1e6 : *unit == 'm' ? 1e3 : 1);
+        }
+    }
+    return 0;
+}
+
 /* Appends the change of pools_file up to the option refill. */
 static bool
 refill_propose(struct buf *out, const struct prefix_tree_node *n, const struct pool_sum *pools)
@@ -265,31 +291,97 @@ refill_propose(struct buf *out, const struct prefix_tree_node *n, const struct p
     return change_propose(out, n, pools, true);
 }
 
-/* The counts outlast a change of the pools, so the pool may have got refill or quorum since. */
-static void
+/* Appends what would end a stampede. Its computation takes so many seconds. */
+static bool
+stampede_advise(struct buf *out, const struct prefix_tree_node *n, const struct pool_sum *pools,
+                double took)
+{
+    double refill = refill_of(place_of(n, pools).pool);
+    double wanted = took < REFILL_USUAL * 0.8 ? REFILL_USUAL : ceil(20 * took) / 10;
+
+    if (!buf_printf(out, "to let one compute it while the others wait, ")) {
+        return false;
+    }
+    if (took >= REFILL_MOST) {
+        return buf_printf(out,
+                          "take a lock in the application: the computation takes %.1f s, which is "
+                          "too long for refill (at most %.0f ms)",
+                          took, 1000 * REFILL_MOST);
+    }
+    if (took < refill) {
+        return buf_printf(out,
+                          "give each client thread its own connection, and read with plain "
+                          "gets: the pool's refill is long enough, but these reads do not wait");
+    }
+    return (refill > 0 ? buf_printf(out, "allow for a computation of %.0f ms: ", 1000 * took)
+                       : buf_printf(out, "give each client thread its own connection, and ")) &&
+           refill_propose(out, n, pools) &&
+           buf_printf(out, " refill=%.0fms", 1000 * fmin(wanted, REFILL_MOST));
+}
+
+/* Returns the words for a prefix. */
+static const char *
+prefix_name(const struct prefix_tree_node *n, char out[PREFIX_NAME_MAX])
+{
+    char text[KEY_PREFIX_TEXT_MAX(KEY_PREFIX_MAX)];
+
+    if (n->len == 0) {
+        return "no common prefix";
+    }
+    snprintf(out, PREFIX_NAME_MAX, "\"%s\"", key_prefix_print(slice_of(n->text, n->len), text));
+    return out;
+}
+
+/*
+ * The counts outlast a change of the pools. If the pool's refill now covers the computation, only
+ * the bursts count that came within the refill of their time. Returns true if there is a finding.
+ */
+static bool
 stampede_check(struct finding_list *l, const struct prefix_tree_node *n,
                const struct pool_sum *pools)
 {
     const struct pool_sum_row *pool = place_of(n, pools).pool;
-    double stores = n->own[PREFIX_REDUNDANT];
-    double clients = 1 + stores / (n->own[PREFIX_BURSTS] > 1 ? n->own[PREFIX_BURSTS] : 1);
-    char text[KEY_PREFIX_TEXT_MAX(KEY_PREFIX_MAX)];
-    char prefix[sizeof text + 2] = "no common prefix";
+    const double *own = n->own;
+    double bursts = own[PREFIX_BURSTS] + own[PREFIX_REFILL_BURSTS];
+    double stores = own[PREFIX_REDUNDANT] + own[PREFIX_REFILL_REDUNDANT];
+    double clients = 1 + stores / fmax(bursts, 1);
+    double took = bursts > 0 ? own[PREFIX_BURST_SECONDS] / bursts : 0;
+    char prefix[PREFIX_NAME_MAX];
     struct buf change = { 0 };
 
-    if (stores < REDUNDANT || clients < CROWD || strstr(pool->options, "refill=") != NULL ||
+    if (took < refill_of(pool) && bursts > 0) {
+        stores *= (own[PREFIX_REFILL_BURSTS] - own[PREFIX_LATE_BURSTS]) / bursts;
+    }
+    if (stores < REDUNDANT || clients < CROWD ||
         server_rules_has_level(options_of(pool), "quorum")) {
-        return;
+        return false;
     }
-    if (n->len > 0) {
-        snprintf(prefix, sizeof prefix, "\"%s\"",
-                 key_prefix_print(slice_of(n->text, n->len), text));
-    }
-    if (refill_propose(&change, n, pools)) {
+    if (stampede_advise(&change, n, pools, took)) {
         finding_list_add(l, FINDING_prefix_stampede, (uint64_t)fmin(stores, UINT32_MAX),
-                         "%.0f\t%s\t%.*s refill=300ms", clients, prefix, FINDING_LIST_ARG(change));
+                         "about %.0f clients at once compute the same missing key\t%s\t%.*s",
+                         clients, prefix_name(n, prefix), FINDING_LIST_ARG(change));
     }
     buf_free(&change);
+    return true;
+}
+
+static void
+waits_check(struct finding_list *l, const struct prefix_tree_node *n, const struct pool_sum *pools)
+{
+    const struct pool_sum_row *pool = place_of(n, pools).pool;
+    double in_vain = n->own[PREFIX_WAITS_IN_VAIN];
+    double saved = n->own[PREFIX_WAITS_SAVED];
+    char prefix[PREFIX_NAME_MAX];
+
+    if (in_vain >= IN_VAIN && in_vain > saved && refill_of(pool) > 0) {
+        finding_list_add(
+            l, FINDING_prefix_stampede, (uint64_t)fmin(in_vain, UINT32_MAX),
+            "refill has lately saved %.0f computations, but %.0f reads waited in vain "
+            "for a missing key\t%s\tif the application does not store these keys, take "
+            "them out of pool %s, or remove its refill; if it stores them late, raise "
+            "refill (at most %.0f ms)",
+            saved, in_vain, prefix_name(n, prefix), pool->name, 1000 * REFILL_MOST);
+    }
 }
 
 void
@@ -300,7 +392,9 @@ usage_rules_apply_prefixes(struct finding_list *l, const struct prefix_report *p
 
     for (unsigned i = 0; i < prefixes->rows; i++) {
         all = totals_add(all, prefixes->row[i]);
-        stampede_check(l, prefixes->row[i], pools);
+        if (!stampede_check(l, prefixes->row[i], pools)) {
+            waits_check(l, prefixes->row[i], pools);
+        }
     }
     for (unsigned i = 0; all.evictions >= 1 && prefixes->memory > 0 && i < prefixes->rows; i++) {
         const struct prefix_tree_node *n = prefixes->row[i];

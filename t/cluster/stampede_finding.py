@@ -100,6 +100,43 @@ def proposal_fits_the_key():
         tap.is_(counts, {b"0.0"}, "a pool with refill counts nothing")
 
 
+def advice_stays_while_refill_does_not_help():
+    with tenants.files("") as f, Node(0, f"--pools-file={f.pools}") as node:
+        def slowly(key):
+            with node.conn() as conn:  # one connection never waits for itself
+                for _ in range(3):
+                    conn.ask(b"delete %s\r\n" % key)
+                    conn.ask(REQUESTS["get"] % key * CLIENTS + b"mn\r\n", b"MN\r\n")
+                    conn.wait_seconds(2)
+                    conn.ask(REQUESTS["set"] % key * CLIENTS + b"mn\r\n", b"MN\r\n")
+
+        too_long = "which is too long for refill (at most 800 ms)"
+        slowly(b"report:1")
+        shows(node, too_long, "a slow computation gets no line")
+        f.change("report prefix=report: refill=300ms\n", node)
+        assert wait_until(lambda: b"refill=300ms" in node.once(b"stats pools\r\n"))
+        shows(node, too_long, "refill does not end the advice")
+        node.once(b"stats reset\r\n")
+        slowly(b"report:2")
+        shows(node, too_long, "and the stampedes are still counted")
+
+
+def waits_in_vain_get_advice():
+    with tenants.files("app prefix=app: refill=20ms\n") as f, \
+            Node(0, f"--pools-file={f.pools}") as node, node.conn() as one, node.conn() as two:
+        def check_flags():
+            keys = b" ".join(b"app:banned:%d" % next(numbers) for _ in range(2))
+            for conn in one, two:
+                conn.ask(b"get %s\r\n" % keys, b"END\r\n")
+            return advice(node)
+
+        numbers = iter(range(10**9))
+        said = wait_until(check_flags)
+        tap.ok(re.search(r'reads waited in vain .* "app:"; .* pool app', said), "it says so", said)
+        f.change("app prefix=app:\n", node)
+        tap.ok(wait_until(lambda: not advice(node)), "until the pool has no refill")
+
+
 def other_traffic_neither_hides_nor_feigns_a_stampede():
     with Node(0, "-t", "1") as node, node.conn() as busy:
         numbers = iter(range(10**9))
@@ -141,5 +178,6 @@ def tenant_sees_only_its_own_stampedes():
 
 if __name__ == "__main__":
     tap.run([only_a_stampede_gets_advice_that_ends_it, proposal_fits_the_key,
+             advice_stays_while_refill_does_not_help, waits_in_vain_get_advice,
              other_traffic_neither_hides_nor_feigns_a_stampede,
              stampede_through_gateways_shows_everywhere, tenant_sees_only_its_own_stampedes])

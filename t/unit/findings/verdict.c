@@ -154,6 +154,12 @@ Test(verdict, statistics_of_one_server_give_its_findings)
 #define HALF BURSTS("-", "page:", 1, 29)
 #define STAMPEDE(options, prefix)                                                                  \
     .reply = { BURSTS(options, prefix, 20, 580), WELL USAGE, WELL USAGE }
+/* 20 bursts without refill, and further rows. */
+#define TIMED(options, rows)                                                                       \
+    .reply = { BURSTS(options, "page:", 20, 580) rows, WELL USAGE, WELL USAGE }
+#define REFILLED(refill, rows)                                                                     \
+    .reply = { BURSTS("prefix=page: refill=" refill, "page:", 0, 0) rows, WELL USAGE, WELL USAGE }
+#define AGAIN ",0:refill_bursts 10,0:refill_redundant_stores 190"
 
 static const struct {
     const char *names, *words;
@@ -187,6 +193,19 @@ static const struct {
     { "prefix_stampede", "give pool p in", STAMPEDE("prefix=t:7:", "t:7:") },
     { "", STAMPEDE("prefix=page: refill=1s", "page:") },
     { "", STAMPEDE("prefix=page: level=quorum", "page:") },
+    { "prefix_stampede", "its own connection, and add", STAMPEDE("-", "page:") },
+    { "prefix_stampede", "page: refill=600ms", TIMED("-", ",0:burst_seconds 5.5") },
+    { "prefix_stampede", "takes 1.5 s, which is too long", TIMED("-", ",0:burst_seconds 30") },
+    { "prefix_stampede", "too long", TIMED("prefix=page: refill=300ms", ",0:burst_seconds 30") },
+    { "prefix_stampede", "500 ms: give pool p in pools_file on all nodes the option refill=800ms",
+      REFILLED("300ms", AGAIN ",0:refill_late_bursts 10,0:burst_seconds 5") },
+    { "", REFILLED("800ms", AGAIN ",0:refill_late_bursts 10,0:burst_seconds 5") },
+    { "prefix_stampede", "do not wait", REFILLED("800ms", AGAIN ",0:burst_seconds 1") },
+    { "prefix_stampede", "saved 5 computations, but 30 reads waited in vain",
+      REFILLED("300ms", ",0:refill_saved 5,0:refill_in_vain 30") },
+    { "", REFILLED("300ms", ",0:refill_saved 31,0:refill_in_vain 30") },
+    { "", REFILLED("300ms", ",0:refill_in_vain 9") },
+    { "", .reply = { BURSTS("-", "page:", 0, 0) ",0:refill_in_vain 30", WELL USAGE, WELL USAGE } },
 };
 
 Test(verdict, replies_of_all_members_give_one_list)
