@@ -33,6 +33,7 @@ SOCKET = "/run/magpie/cache.sock"
 KEYS = 30  # of each application; all miss a given node with a chance of 5 in a million
 INTERPRETERS = {".py": "/usr/bin/python3", ".rb": "ruby", ".php": "php"}
 PHP = "php-cli php-memcached "
+RAILS = "ruby ruby-activesupport ruby-dalli ruby-connection-pool"
 CLIENTS = os.path.join(HERE, "cluster", "clients")
 MEDIAWIKI = os.path.join(pages.TOP, "build-check", "mediawiki")  # from CLIENTS/unpack-mediawiki
 
@@ -49,7 +50,7 @@ class Framework(NamedTuple):
 FRAMEWORKS = [
     Framework("Django", "app_django.py", "python3-django python3-pymemcache"),
     Framework("Django", "app_django.py", "python3-django python3-pylibmc", "pylibmc"),
-    Framework("Rails", "app_rails.rb", "ruby ruby-activesupport ruby-dalli"),
+    Framework("Rails", "app_rails.rb", RAILS),
     Framework("Laravel", "app_laravel.php", PHP + "php-laravel-framework"),
     Framework("Symfony", "app_symfony.php", PHP + "php-symfony-framework-bundle php-symfony-yaml"),
     Framework("MediaWiki", "app_mediawiki.php", "php-cli php-intl php-mbstring php-xml"),

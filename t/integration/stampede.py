@@ -34,7 +34,7 @@ FRAMEWORKS = [
     Framework("Django", "fetch_django.py", "python3-django python3-pymemcache"),
     Framework("Django", "fetch_django.py", "python3-django python3-pylibmc", "pylibmc"),
     Framework("Django", "fetch_django.py", "python3-django python3-django-redis", REDIS),
-    Framework("Rails", "fetch_rails.rb", "ruby ruby-activesupport ruby-dalli"),
+    Framework("Rails", "fetch_rails.rb", frameworks.RAILS),
     Framework("Rails", "fetch_rails.rb", "ruby ruby-activesupport ruby-redis", REDIS),
     Framework("Laravel", "fetch_laravel.php", frameworks.PHP + "php-laravel-framework"),
 ]
@@ -128,6 +128,25 @@ def deleted_key_is_computed_once_with_refill(gateways, framework):
                     name + ": " + what)
 
 
+def waiting_thread_holds_up_no_other(gateway, framework):
+    """A second thread of Rails gets a hit and stores the key, while the first waits for it."""
+    def ask(line, answer):
+        tell([process], line)
+        expect([process], answer)
+
+    with tempfile.NamedTemporaryFile(prefix="magpie-t-") as database, gateway.conn() as holder, \
+            application(framework, gateway, database) as process:
+        ask(b"fetch other:hit", b"page")
+        holder.get(b"page:slow")
+        before = gateway.figure("forwarded")
+        ask(b"start page:slow", b"done")
+        assert wait_until(lambda: gateway.figure("forwarded") > before)
+        ask(b"fetch other:hit", b"page")
+        ask(b"write page:slow", b"done")
+        ask(b"join", b"written")
+        tap.is_(os.path.getsize(database.name), 1, "Rails: a waiting thread holds up no other")
+
+
 def frameworks_share_a_computation(installed):
     with contextlib.ExitStack() as stack:
         pools = stack.enter_context(tempfile.NamedTemporaryFile("w"))
@@ -138,6 +157,8 @@ def frameworks_share_a_computation(installed):
         tap.ok(poll(lambda: all(map(frameworks.stores, gateways))), "the gateways serve")
         for framework in installed:
             tap.guarded(deleted_key_is_computed_once_with_refill, gateways, framework)
+            if framework.heading == "Rails" and not framework.variant:
+                tap.guarded(waiting_thread_holds_up_no_other, gateways[0], framework)
 
 
 if __name__ == "__main__":

@@ -21,8 +21,15 @@ cache.logger = Logger.new($stderr, level: :warn)
 Dalli.logger = cache.logger if defined?(Dalli)
 
 $stdout.sync = true
+thread = nil
 $stdin.each_line do |line|
   verb, key = line.split
   cache.delete(key) if verb == 'delete'
-  puts verb == 'fetch' ? cache.fetch(key) { query } : 'done'
+  thread = Thread.new { cache.fetch(key) { query } } if verb == 'start'
+  cache.write(key, 'written') if verb == 'write'
+  puts case verb
+       when 'fetch' then cache.fetch(key) { query }
+       when 'join' then thread.value
+       else 'done'
+       end
 end
