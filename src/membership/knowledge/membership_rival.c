@@ -1,4 +1,5 @@
 #include "membership/knowledge/membership_rival.h"
+#include "membership/knowledge/membership_life.h"
 #include "membership/knowledge/membership_ring.h"
 #include "membership/knowledge/membership_saved.h"
 #include "membership/knowledge/membership_start.h"
@@ -33,20 +34,28 @@ is_premature(const struct membership *c, const struct vote_ring *r,
     return has_others && is_related && now - consensus_founded_at(r->cluster) < FOUNDED_NEW;
 }
 
-/* Counts the nodes of a ring that run. An isolated node suspects the others for long. with_ring:
- * only those that use it or have saved it, because another cluster may have the same ids. */
+/* True if the entry's node owns keys and runs. An isolated node suspects the others for long.
+ * Unless the digest is 0, the node must use that ring or have saved it: another cluster may have
+ * its id. */
+static bool
+entry_runs(const struct membership *c, const struct ring_entry *op, uint64_t digest)
+{
+    struct swim_member m;
+
+    return op->kind == RING_ENTRY_MEMBER && op->weight > 0 &&
+           swim_member_find(c->swim, op->node, &m) && m.state == MEMBER_ALIVE &&
+           (digest == 0 || m.info->nonce == op->run || m.info->ring_digest == digest);
+}
+
+/* Counts the nodes of a ring that run. with_ring: only those that use it or have saved it. */
 static unsigned
 running_count(const struct membership *c, const struct ring_entries *entries, bool with_ring)
 {
-    uint64_t digest = ring_entries_digest(entries);
+    uint64_t digest = with_ring ? ring_entries_digest(entries) : 0;
     unsigned count = 0;
 
     for (const struct ring_entry *op = NULL; ring_entries_next(entries, &op);) {
-        struct swim_member m;
-
-        count += op->kind == RING_ENTRY_MEMBER && op->weight > 0 &&
-                 swim_member_find(c->swim, op->node, &m) && m.state == MEMBER_ALIVE &&
-                 (!with_ring || m.info->nonce == op->run || m.info->ring_digest == digest);
+        count += entry_runs(c, op, digest);
     }
     return count;
 }
@@ -168,6 +177,26 @@ founders_have_lost_files(const struct membership *c, const struct vote_ring *r,
             is_premature(c, r, entries, c->saved->rings.used, now));
 }
 
+/* True if another series of this cluster has fewer running nodes than it has left out. A node that
+ * was paused has served no key meanwhile, so the other series has the later records. */
+static bool
+series_is_minority(const struct membership *c, const struct ring_entries *theirs, usec_t now)
+{
+    const struct ring_entries *ours = consensus_status(c->consensus)->entries;
+    uint64_t digest = ring_entries_digest(ours);
+    unsigned left_out = 0;
+
+    if (membership_is_late(c, now) || now < c->life->slept_until) {
+        return false;
+    }
+    for (const struct ring_entry *op = NULL; ring_entries_next(ours, &op);) {
+        const struct ring_entry *there = ring_entries_find(theirs, op->node);
+
+        left_out += (!there || there->kind != RING_ENTRY_MEMBER) && entry_runs(c, op, digest);
+    }
+    return ring_runs(c, ours) && left_out > running_count(c, theirs, true);
+}
+
 /* True if the other ring is the higher one, but has fewer running nodes. What remains of a large
  * cluster must not take over a healthy one, and neither must a minority that has given the others
  * up. A single node may just have restarted, and isolated nodes still look for their cluster. */
@@ -185,8 +214,7 @@ is_remnant(const struct membership *c, const struct vote_ring *r,
     }
     if (r->cluster == s->ring.cluster) {
         return !c->view->quorum.is_used && !ring_plan_is_same_series(r, &s->ring) &&
-               ring_runs(c, s->entries) &&
-               running_count(c, s->entries, true) > running_count(c, entries, true);
+               series_is_minority(c, entries, now);
     }
     return !is_premature(c, &s->ring, s->entries, entries, now) &&
            running_count(c, s->entries, has_files) > running_count(c, entries, has_files);
