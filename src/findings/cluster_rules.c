@@ -10,17 +10,24 @@
 #define ZONE_EXCESS 1.25 /* tolerated ratio of a zone's weight to the share that it can fill */
 #define ZONES_MAX   16U  /* with more, none is compared */
 
+/* "a, b, c and 2 more".  Starts zeroed. */
+struct names {
+    char text[160];
+    size_t len;    /* without the count */
+    unsigned more; /* names that have no room */
+};
+
 /* What the members have in common. */
 struct survey {
     struct slice head; /* the rows before the first member */
     struct slice release;
     bool has_other_release;
-    bool has_rollout; /* a member does not serve */
-    bool has_syncing; /* a live member has yet to serve */
-    bool lacks_zone;  /* of a member */
-    unsigned away;    /* members that are down, and still have keys */
-    char absent[128]; /* their names */
-    char voters[128]; /* those that are not alive */
+    bool has_rollout;    /* a member does not serve */
+    bool has_syncing;    /* a live member has yet to serve */
+    bool lacks_zone;     /* of a member */
+    unsigned away;       /* members that are down, and still have keys */
+    struct names absent; /* those members */
+    struct names voters; /* those that are not alive */
     unsigned zones, zones_away;
     struct {
         struct slice name;
@@ -184,6 +191,20 @@ member_check(struct finding_list *l, const struct listed_member *m, struct slice
 /* -- all members ------------------------------------------------------------------------------- */
 
 static void
+names_add(struct names *n, struct slice name)
+{
+    size_t room = sizeof n->text - sizeof " and 4294967295 more";
+
+    if (n->more > 0 || (n->len > 0 && n->len + 2 + name.len >= room)) {
+        snprintf(n->text + n->len, sizeof n->text - n->len, " and %u more", ++n->more);
+        return;
+    }
+    finding_list_append(n->text, room, slice_of(", ", n->len > 0 ? 2 : 0));
+    finding_list_append(n->text, room, name);
+    n->len = strlen(n->text);
+}
+
+static void
 survey_add_zone(struct survey *s, const struct listed_member *m)
 {
     struct slice zone = member_list_value(m, "zone");
@@ -218,12 +239,11 @@ survey_add(struct survey *s, const struct listed_member *m)
     struct slice release = member_list_value(m, "magpie_version");
 
     if (member_is_away(m)) {
-        finding_list_append(s->absent, sizeof s->absent, slice_of(", ", s->away++ > 0 ? 2 : 0));
-        finding_list_append(s->absent, sizeof s->absent, m->name);
+        s->away++;
+        names_add(&s->absent, m->name);
     }
     if (!slice_is(m->state, "alive") && member_says(m, "voter", "yes")) {
-        finding_list_append(s->voters, sizeof s->voters, slice_of(", ", s->voters[0] ? 2 : 0));
-        finding_list_append(s->voters, sizeof s->voters, m->name);
+        names_add(&s->voters, m->name);
     }
     if (!member_list_is_down(m)) {
         s->has_other_release |= s->release.ptr != NULL && !slice_eq(s->release, release);
@@ -354,11 +374,12 @@ node_check(struct finding_list *l, const struct survey *s)
                       (s->away > 0 && !s->has_syncing);
 
         finding_list_add(l, awaits ? FINDING_quorum_orphaned : FINDING_quorum_resyncs, 0, "%s",
-                         s->absent);
+                         s->absent.text);
     } else if (quorum == FINDING_quorum_few_nodes || quorum == FINDING_quorum_few_replicas) {
-        finding_list_add(l, quorum, 0, "%s", s->away > 0 ? s->absent : "see magpiectl nodes");
+        finding_list_add(l, quorum, 0, "%s", s->away > 0 ? s->absent.text : "see magpiectl nodes");
     } else if (quorum != FINDINGS) {
-        finding_list_add(l, quorum, 0, "%s", s->voters[0] ? s->voters : "see magpiectl ring");
+        finding_list_add(l, quorum, 0, "%s",
+                         s->voters.len > 0 ? s->voters.text : "see magpiectl ring");
     }
     skew = skew < 0 ? -skew : skew;
     if (skew > 0) {

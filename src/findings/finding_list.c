@@ -24,7 +24,10 @@ finding_list_append(char *out, size_t size, struct slice text)
         out[at + i] = (char)((unsigned char)text.ptr[i] < ' ' ? '?' : text.ptr[i]);
     }
     out[at + len] = '\0';
-    sanitize_text(out + at, len);
+    if (len < text.len) {
+        memcpy(out + size - sizeof "...", "...", sizeof "...");
+    }
+    sanitize_text(out, at + len);
 }
 
 /* -- joining ----------------------------------------------------------------------------------- */
@@ -87,7 +90,9 @@ put(struct finding_list *l, const struct finding *f, bool is_other)
         at += known->level < f->level || (known->level == f->level && known->id <= f->id);
     }
     if (same >= FINDING_LIST_SAME_MAX) {
-        return; /* one more changes no verdict */
+        l->is_partial |= f->level < FINDING_BUSY;
+        l->lacks_notes |= f->level >= FINDING_BUSY;
+        return;
     }
     if (l->count == l->room && !room_make(l)) {
         l->is_partial = true;
@@ -133,6 +138,24 @@ value_take(const char **values)
     return value;
 }
 
+static void
+value_append(char *out, size_t size, struct slice value)
+{
+    if (slice_is(value, FINDING_LIST_NODES) || slice_is(value, FINDING_LIST_ON)) {
+        finding_list_append(out, size,
+                            slice_is(value, FINDING_LIST_ON) ? SLICE("{on}") : SLICE("{nodes}"));
+        return;
+    }
+    for (const char *brace; (brace = memchr(value.ptr, '}', value.len)) != NULL;) {
+        size_t len = (size_t)(brace - value.ptr);
+
+        finding_list_append(out, size, slice_of(value.ptr, len));
+        finding_list_append(out, size, SLICE("\\}"));
+        value = slice_from(value, len + 1);
+    }
+    finding_list_append(out, size, value);
+}
+
 /* Copies a text of the table, and fills the placeholders that do not follow from the nodes. */
 static void
 text_fill(struct finding *f, const char *text, const char **values, char *out, size_t size)
@@ -144,34 +167,46 @@ text_fill(struct finding *f, const char *text, const char **values, char *out, s
         text += part.len;
         if (slice_is(part, "{prefix}")) {
             finding_list_append(f->prefix, sizeof f->prefix, value_take(values));
+            finding_list_append(out, size, part);
         } else if (is_value && part.ptr[1] == '~') {
-            part = value_take(values);
+            value_append(out, size, value_take(values));
         } else if (is_value && !slice_is(part, "{nodes}") && !slice_is(part, "{at}") &&
                    !slice_is(part, "{on}") && !slice_is(part, "{s}")) {
             part = value_take(values);
             finding_list_append(f->subject, sizeof f->subject, slice_of(" ", f->subject[0] != 0));
             finding_list_append(f->subject, sizeof f->subject, part);
+            value_append(out, size, part);
+        } else {
+            finding_list_append(out, size, part);
         }
-        finding_list_append(out, size, part);
     }
+}
+
+static struct finding
+finding_make(enum finding_id id, const char *values)
+{
+    const struct finding_row *row = &finding_table[id];
+    struct finding f = { .id = id, .level = row->level };
+
+    snprintf(f.name, sizeof f.name, "%s", row->name);
+    snprintf(f.label, sizeof f.label, "%s", row->label);
+    text_fill(&f, row->cause, &values, f.cause, sizeof f.cause);
+    text_fill(&f, row->remedy, &values, f.remedy, sizeof f.remedy);
+    return f;
 }
 
 void
 finding_list_add(struct finding_list *l, enum finding_id id, uint64_t weight, const char *fmt, ...)
 {
-    const struct finding_row *row = &finding_table[id];
-    struct finding f = { .id = id, .level = row->level, .weight = weight };
-    char text[VALUES_MAX];
-    const char *values = text;
+    char values[VALUES_MAX];
     va_list args;
 
     va_start(args, fmt);
-    vsnprintf(text, sizeof text, fmt, args);
+    vsnprintf(values, sizeof values, fmt, args);
     va_end(args);
-    snprintf(f.name, sizeof f.name, "%s", row->name);
-    snprintf(f.label, sizeof f.label, "%s", row->label);
-    text_fill(&f, row->cause, &values, f.cause, sizeof f.cause);
-    text_fill(&f, row->remedy, &values, f.remedy, sizeof f.remedy);
+    struct finding f = finding_make(id, values);
+
+    f.weight = weight;
     finding_list_adopt(l, &f);
 }
 
@@ -186,6 +221,12 @@ finding_list_add_if(struct finding_list *l, enum finding_id id, bool condition)
 bool
 finding_list_finish(struct finding_list *l)
 {
+    if (l->lacks_notes && !l->is_partial) {
+        struct finding f = finding_make(FINDING_unknown, "");
+
+        f.level = FINDING_NOTE;
+        finding_list_adopt(l, &f);
+    }
     finding_list_add_if(l, FINDING_unknown, l->is_partial);
     return !l->is_partial || l->count > 0;
 }

@@ -2,7 +2,10 @@
  * finding_list.h - collects findings, the worst first, and joins those that say the same.
  *
  * A finding carries its own words, so an older program shows the findings of a newer server.
- * All texts are printable, and are cut to their size.  Tested in t/unit/findings/finding_list.c.
+ * All texts are printable.  One that is cut to its size ends in "...".  In a cause or remedy, each
+ * "}" of a value is written "\}", so that no release takes part of a key or name for a placeholder.
+ *
+ * Tested in t/unit/findings/finding_list.c.
  */
 #pragma once
 #include "base/buf.h"
@@ -12,6 +15,10 @@
 #define FINDING_LIST_MAX      256U /* the least important findings make room */
 #define FINDING_LIST_SAME_MAX 64U  /* of one name */
 #define FINDING_LIST_NAMES    3U   /* processes that a finding names; it counts the others */
+
+/* The only values that are expanded: they stand for {nodes} and {on}. */
+#define FINDING_LIST_NODES "\001"
+#define FINDING_LIST_ON    "\002"
 
 /* The arguments for "%.*s". */
 #define FINDING_LIST_ARG(text) (int)(text).len, (text).ptr
@@ -33,7 +40,8 @@ struct finding {
 struct finding_list {
     struct finding *row;
     size_t count, room;
-    bool is_partial; /* a finding was dropped, for lack of memory or room */
+    bool is_partial;  /* a finding was dropped, for lack of memory or room */
+    bool lacks_notes; /* one that changes no verdict was dropped, as there are many of its name */
     /* The process that new findings are about. */
     struct slice node; /* may be empty */
     bool is_gateway;
@@ -52,8 +60,8 @@ void finding_list_adopt(struct finding_list *l, struct finding *f);
 /* Adds a finding that may name processes which the list has already. */
 void finding_list_repeat(struct finding_list *l, const struct finding *f);
 void finding_list_remove(struct finding_list *l, size_t index);
-/* Adds the finding "unknown" if the list is partial.  Returns false if out of memory. */
+/* Adds the finding "unknown" if one was dropped.  Returns false if out of memory. */
 MUST_CHECK bool finding_list_finish(struct finding_list *l);
 
-/* Appends as much of the text as fits, and makes the result printable. */
+/* Appends the text, or what fits of it and "...".  Makes the result printable.  size: 4 or more. */
 void finding_list_append(char *out, size_t size, struct slice text);

@@ -60,6 +60,9 @@ words_add(char *out, const struct finding *f, const char *text)
             add(out, f->count > 1 ? "" : "s");
         } else if (slice_is(part, "{prefix}")) {
             add(out, f->prefix[0] != '\0' ? f->prefix : "(hidden)");
+        } else if (part.len > 1 && slice_is(slice_from(part, part.len - 2), "\\}")) {
+            finding_list_append(out, FINDING_TEXT_MAX, slice_of(part.ptr, part.len - 2));
+            add(out, "}");
         } else {
             finding_list_append(out, FINDING_TEXT_MAX, part);
         }

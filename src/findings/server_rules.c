@@ -24,7 +24,7 @@ share_check(struct finding_list *l, enum finding_id id, double part, double all,
         double percent = part < all ? 100 * part / all : 100;
 
         finding_list_add(l, id, (uint64_t)percent, "%.0f %%\t%s", percent,
-                         l->is_gateway ? "{on}" : "");
+                         l->is_gateway ? FINDING_LIST_ON : "");
     }
 }
 
@@ -33,14 +33,14 @@ static void
 delay_check(struct finding_list *l, const struct listed_member *entry)
 {
     struct slice cause = member_list_value(entry, "cause");
-    struct slice name = slice_is(entry->name, "-") ? SLICE("{nodes}") : entry->name;
+    struct slice name = slice_is(entry->name, "-") ? SLICE(FINDING_LIST_NODES) : entry->name;
     double us = stat_rows_real(member_list_value(entry, "longest_us"));
     bool was_paused = slice_is(cause, "pause");
     uint64_t factor = slice_is(cause, "replica") ? 3 : 1;
 
     if (us > 0) {
         finding_list_add(l, FINDING_delayed, (uint64_t)us * (was_paused ? 4 : factor),
-                         "%s %.*s\t%.0f ms\t%s",
+                         "%s\t%.*s\t%.0f ms\t%s",
                          slice_is(cause, "gateway") ? "through gateway" : "for",
                          FINDING_LIST_ARG(name), us / 1000, was_paused ? "; it was paused" : "");
     }

@@ -81,6 +81,7 @@ older_judge(struct finding_list *l, const struct buf *rows, bool takes_view)
         }
     }
     l->is_partial |= own.is_partial;
+    l->lacks_notes |= own.lacks_notes;
     finding_list_fini(&own);
 }
 

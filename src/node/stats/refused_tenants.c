@@ -50,6 +50,8 @@ prefix_note(struct refused_tenant *row, struct slice key, usec_t now)
     if (slot != NULL) {
         *slot = (struct refused_prefix){ .until = now + KEEP_FOR, .len = len };
         memcpy(slot->bytes, key.ptr, len);
+    } else {
+        row->more_until = now + KEEP_FOR;
     }
 }
 
@@ -68,6 +70,7 @@ refused_tenants_note(struct refused_tenants *t, struct slice name, struct slice 
         least = row->count < least->count ? row : least;
     }
     if (found == NULL) {
+        t->more_until = least->count >= COUNT_MIN ? least->until : t->more_until;
         found = least;
         *found = fresh;
     }
@@ -94,12 +97,14 @@ row_report(const struct refused_tenant *row, struct finding_list *l, usec_t now)
             snprintf(all + len, sizeof all - len, "%sno prefix, see the log", comma);
         }
     }
-    finding_list_add(l, FINDING_tenant_refused, row->count, "%s\t%s", row->name, all);
+    finding_list_add(l, FINDING_tenant_refused, row->count, "%s\t%s%s", row->name, all,
+                     row->more_until > now ? " and others" : "");
 }
 
 void
 refused_tenants_report(const struct refused_tenants *t, struct finding_list *l, usec_t now)
 {
+    l->is_partial |= t->more_until > now;
     for (const struct refused_tenant *row = t->row; row < t->row + REFUSED_TENANTS_MAX; row++) {
         if (row->until > now && row->count >= COUNT_MIN) {
             row_report(row, l, now);

@@ -21,10 +21,12 @@ struct refused_prefix {
 struct refused_tenants {
     struct refused_tenant {
         usec_t until;
+        usec_t more_until; /* it has prefixes that found no room */
         uint64_t count;
         char name[65];
         struct refused_prefix prefix[REFUSED_TENANTS_PREFIXES];
     } row[REFUSED_TENANTS_MAX];
+    usec_t more_until; /* a tenant has lost its row */
 };
 
 /* Notes refusals, of which one was for this key.  The key may be empty. */

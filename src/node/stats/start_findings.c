@@ -8,7 +8,7 @@
 
 #define LIMIT_MAX  (DURATION_MAX + 16)
 #define NAME_SHOWN 64 /* bytes: the text of a finding is limited */
-#define NAMES_MAX  (VIEW_AWAITED_NAMED * (NAME_SHOWN + 5) + 24)
+#define NAMES_MAX  (VIEW_AWAITED_NAMED * (NAME_SHOWN + 8) + 24)
 
 static const char *
 limit_print(usec_t until, usec_t now, char out[LIMIT_MAX])
@@ -46,8 +46,8 @@ awaited_print(const struct view *v, char out[NAMES_MAX])
         const char *before = i + 1 == a->count ? " and " : ", ";
 
         (void)view_name(view_find_node(v, a->id[i]) ? v : v->saved, a->id[i], name);
-        len += (size_t)snprintf(out + len, NAMES_MAX - len, "%s%.*s", i > 0 ? before : "",
-                                NAME_SHOWN, name);
+        len += (size_t)snprintf(out + len, NAMES_MAX - len, "%s%.*s%s", i > 0 ? before : "",
+                                NAME_SHOWN, name, strlen(name) > NAME_SHOWN ? "..." : "");
     }
     if (a->count > VIEW_AWAITED_NAMED) {
         snprintf(out + len, NAMES_MAX - len, " and %u more",
