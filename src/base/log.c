@@ -219,6 +219,17 @@ line_text(struct line *l, enum log_level level, enum log_form form, struct slice
 
 /* -- entry points ------------------------------------------------------------------------------ */
 
+/* A message may begin with "warning: " for the plain form.  The other forms name the level. */
+static struct slice
+level_strip(struct slice message, enum log_level level)
+{
+    size_t len = strlen(level_name(level));
+    bool has_level = slice_starts(message, slice_of(level_name(level), len)) &&
+                     slice_starts(slice_from(message, len), SLICE(": "));
+
+    return has_level ? slice_from(message, len + 2) : message;
+}
+
 static void
 log_write(enum log_level level, const struct log_field *field, size_t count, struct slice message)
 {
@@ -230,6 +241,9 @@ log_write(enum log_level level, const struct log_field *field, size_t count, str
 
     if (form != LOG_FORM_DATED && log_to_journal()) {
         line_print(&l, "<%d>", (int)level);
+    }
+    if (form == LOG_FORM_DATED || form == LOG_FORM_JSON) {
+        message = level_strip(message, level);
     }
     if (form == LOG_FORM_JSON) {
         line_json(&l, level, message, field, count);
