@@ -177,7 +177,12 @@ def report_has_all_members_and_no_key_or_secret():
         with (
             keyrings.new_cluster(4, **files.settings, **private, **SMALL) as c,
             c.gateway("--cluster-keys=" + keyrings.path(4), "--slow-log=1us") as gateway,
+            c.gateway("--cluster-keys=" + keyrings.path(4), "--key-prefix=planted:") as prefixed,
         ):
+            prefixed.ctl("sync-status", "--wait", WAIT)
+            code, text = prefixed.ctl("report", "-")
+            leaks = [line for line in text.splitlines() if "planted" in line]
+            tap.is_((code, leaks), (0, []), "a gateway's report lacks its key_prefix")
             gateway.ctl("sync-status", "--wait", WAIT)
             tap.ok(poll(lambda: plant(gateway, c.node(0))), "the statistics have the keys")
             key = pathlib.Path(keyrings.path(0)).read_text().split()[-1]

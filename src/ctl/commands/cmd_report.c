@@ -21,7 +21,8 @@ static const char commands[] =
 static bool
 row_is_private(struct slice name)
 {
-    static const char *const ends[] = { ":key", ":prefix", ":options", "write_levels", "_token" };
+    static const char *const ends[] = { ":key",     ":prefix",      "key_prefix",
+                                        ":options", "write_levels", "_token" };
 
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
         size_t len = strlen(ends[i]);
