@@ -131,6 +131,9 @@ isolation_print_missing(const struct isolation *s, const struct view *v, char *o
         if (!s->known[i].has_failed || s->known[i].has_answered || !seed_has_own_family(s, v, i)) {
             continue;
         }
+        if (s->known[i].is_gateway && s->known[i].refuses) {
+            continue; /* no node is missing there */
+        }
         if (len + 1 + strlen(addr_print(&s->seed[i], text)) + sizeof more > size) {
             (void)snprintf(out + len, size - len, "%s", more);
             return;

@@ -24,6 +24,7 @@ struct member {
     bool                      was_cut : 1; /* it has returned from dead without a restart */
     bool                      has_refused : 1; /* a connection, since its latest announcement */
     unsigned                  last_exit : 2;   /* enum swim_exit */
+    unsigned                  answers : 3;     /* probes answered since its last datagram */
     uint8_t                   reported;  /* bool: already dead or left when first seen */
 };
 

@@ -215,10 +215,14 @@ accusation_step(struct swim *s, const struct swim_event *ev, const struct gossip
 static void
 packet_step(struct swim *s, const struct swim_event *ev)
 {
+    uint16_t sender = member_table_find(&s->table, ev->from);
     bool asked = false, refuted = false;
 
     if (ev->from == swim_self(s)->info->id) {
         return;
+    }
+    if (sender != MEMBER_TABLE_NONE) {
+        s->table.at[sender].answers = 0;
     }
     swim_pause_heard(s);
     swim_silence_heard(s, ev->from);
@@ -512,7 +516,8 @@ swim_member_at(const struct swim *s, size_t i, struct swim_member *ret)
     }
     m = &s->table.at[i];
     *ret = (struct swim_member){ m->info, (enum member_state)m->state, m->since,
-                                 member_incarnation(m), (enum swim_exit)m->last_exit, 0 };
+                                 member_incarnation(m), (enum swim_exit)m->last_exit,
+                                 m->answers >= NO_UDP_PROBES, 0 };
     return true;
 }
 

@@ -170,6 +170,8 @@ struct swim_member {
     usec_t                    since;
     uint64_t                  incarnation; /* the latest known; that of info may be older */
     enum swim_exit            last_exit;
+    bool                      lacks_udp; /* it answers by TCP or through others, but none of its
+                                            datagrams arrives */
     size_t                    next; /* only for swim_member_next() */
 };
 /* Gets the i-th member; 0 is this node, the rest are unordered. Returns false past the end. */

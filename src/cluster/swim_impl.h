@@ -31,6 +31,7 @@
 #define DEAD_TOLD       (30 * USEC_PER_SEC) /* dead members are sent gossip for this long */
 #define CONFLICT_DEAD   (5 * USEC_PER_SEC)  /* then another node may take a dead member's id */
 #define CONFLICT_TOLD   (10 * USEC_PER_SEC)
+#define NO_UDP_PROBES   4   /* answered without a datagram; at most 7 */
 #define ISOLATION_SCORE 4   /* awareness at which a node counts as isolated */
 #define ISOLATION_WAITS 5   /* maximum suspicion timeouts until an isolated node declares a death */
 #define SPARED_MAX      16  /* members for which refused connections are ignored for a while */

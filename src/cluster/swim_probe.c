@@ -115,6 +115,11 @@ probe_ask_others(struct swim *s, struct probe *p)
 static void
 probe_succeed(struct swim *s, struct probe *p)
 {
+    uint16_t index = member_table_find(&s->table, p->id);
+
+    if (index != MEMBER_TABLE_NONE && s->table.at[index].answers < NO_UDP_PROBES) {
+        s->table.at[index].answers++;
+    }
     p->phase = PROBE_FREE;
     swim_score(s, -1);
 }

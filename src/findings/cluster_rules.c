@@ -357,6 +357,26 @@ missing_seeds_check(struct finding_list *l, struct slice head)
     }
 }
 
+/* Copies are refused only if their versions are too far ahead, which not every step causes. */
+static void
+clock_check(struct finding_list *l, struct slice cluster)
+{
+    double skew = stat_rows_number(cluster, "clock_skew");
+    struct slice id = stat_rows_find(cluster, "clock_peer");
+    struct slice peer = member_list_name(cluster, id, SLICE("another node"));
+    bool has_refusals = stat_rows_says(cluster, "clock_refusals", "yes");
+    char time[DURATION_MAX];
+
+    skew = skew < 0 ? -skew : skew;
+    if (skew > 0) {
+        finding_list_add(l, FINDING_clocks_differ, 2 * (uint64_t)skew + has_refusals,
+                         "%.*s\t%s\t%s", FINDING_LIST_ARG(peer), duration_of_seconds(skew, time),
+                         has_refusals ? ", so some copies are refused; writes at level one succeed "
+                                        "without them, and stricter ones fail"
+                                      : "; no copy has been refused so far");
+    }
+}
+
 /* Adds what only a node knows. */
 static void
 node_check(struct finding_list *l, const struct survey *s)
@@ -365,8 +385,7 @@ node_check(struct finding_list *l, const struct survey *s)
     bool is_isolated = stat_rows_says(s->head, "isolated", "yes");
     bool is_joining =
         stat_rows_says(s->head, "phase", "joining") || cluster_rules_awaits_calls(s->head);
-    double skew = stat_rows_number(s->head, "clock_skew");
-    char time[DURATION_MAX];
+    struct slice missing = stat_rows_find(s->head, "missing_seeds");
 
     if (quorum == FINDING_quorum_resyncs || quorum == FINDING_quorum_orphaned) {
         /* Absent nodes are needed, unless those that resync will be a majority of all keys. */
@@ -381,15 +400,13 @@ node_check(struct finding_list *l, const struct survey *s)
         finding_list_add(l, quorum, 0, "%s",
                          s->voters.len > 0 ? s->voters.text : "see magpiectl ring");
     }
-    skew = skew < 0 ? -skew : skew;
-    if (skew > 0) {
-        finding_list_add(l, FINDING_clocks_differ, (uint64_t)skew, "%s",
-                         duration_of_seconds(skew, time));
-    }
     /* A node that is away has other keys until it is back. */
     finding_list_add_if(l, FINDING_keys_differ,
                         s->away == 0 && stat_rows_number(s->head, "keys_behind") > 0);
-    finding_list_add_if(l, FINDING_isolated, is_isolated && !is_joining);
+    if (is_isolated && !is_joining) {
+        finding_list_add(l, FINDING_isolated, 0, "%s%.*s",
+                         missing.len > 0 ? ": no answer from " : "", FINDING_LIST_ARG(missing));
+    }
     finding_list_add_if(l, FINDING_joining, is_joining);
     finding_list_add_if(l, FINDING_resyncing, stat_rows_says(s->head, "copying", "yes"));
     finding_list_add_if(l, FINDING_versions_differ, s->has_other_release);
@@ -447,6 +464,7 @@ cluster_rules_apply(struct finding_list *l, struct slice cluster)
         return;
     }
     node_check(l, &s);
+    clock_check(l, cluster);
     while (survey_has_lost_keys(&s) && member_list_next(&cluster, &m)) {
         l->node = m.name;
         finding_list_add_if(l, FINDING_no_live_replica, member_is_away(&m));

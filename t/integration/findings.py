@@ -410,6 +410,9 @@ def missing_seeds():
         shows(node, "seeds_missing too_few_seeds", gone="isolated")
         c.add(cluster_port=ports[1])
         shows(node, "seeds_unused", gone="seeds_missing too_few_seeds")
+        check(status(node)["health"] == "warning", "a node that never starts is a warning")
+        said = node.ctl("sync-status", "--wait", "60")[1]
+        check(f"missing: the setting join names 127.0.0.1:{ports[2]}" in said, "sync-status", said)
         c.add(cluster_port=ports[2])
         shows(node, gone="seeds_unused")
 
@@ -476,8 +479,27 @@ def links_and_clocks():
         c.synced()
         c.set_clock(1, 60)
         shows(node, "clocks_differ", gone="unreachable")
+        said = lines(node, "clocks_differ")
+        check(said and not any("fail" in text for text in said), "nothing has failed yet", said)
+        fill(c.node(1), b"k", 50, 1)
+        check(poll(lambda: any("that of n1" in text and "level one succeed" in text
+                               for text in lines(node, "clocks_differ"))),
+              "it names the node, and says what writes do", lines(node, "clocks_differ"))
         c.set_clock(1, 0)
         shows(node, gone="clocks_differ")
+
+
+def firewall_without_udp():
+    with Machines(3, **NAMED) as c:
+        node = c.node(0)
+        c.synced()
+        c.drop_udp(2)
+        shows(node, "udp_blocked")
+        check(poll(lambda: [text.partition(",")[0] for text in lines(node, "udp_blocked")] ==
+                   ["n2: no UDP packet arrives from any other node"]), "it names the machine",
+              lines(node, "udp_blocked"))
+        c.heal()
+        shows(node, gone="udp_blocked")
 
 
 def broken_link():
@@ -723,7 +745,7 @@ if __name__ == "__main__":
                      rotation, early_start, small_witness, reserves_that_cannot_grow, overload,
                      stampede, other_regions, regions_half_set_up, long_comparison, flushed_region,
                      region_that_sends_nothing, second_cluster_and_flushes, removed_files,
-                     missing_seeds, region_that_loses_its_data,
+                     missing_seeds, firewall_without_udp, region_that_loses_its_data,
                      region_that_removes_too_many_keys_during_a_cut],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),

@@ -29,7 +29,7 @@ enum disk {
     DISK_WRITES_FAIL,
 };
 
-enum { BLOCKED_ALL = 1, BLOCKED_TCP };
+enum { BLOCKED_ALL = 1, BLOCKED_TCP, BLOCKED_UDP };
 
 struct machine {
     int64_t ahead_seconds;
@@ -83,7 +83,8 @@ address_is_blocked(const void *address)
 {
     const struct sockaddr_in *in = address;
 
-    if (!in || in->sin_family != AF_INET || !machine->blocked[ntohs(in->sin_port)]) {
+    if (!in || in->sin_family != AF_INET || !machine->blocked[ntohs(in->sin_port)] ||
+        machine->blocked[ntohs(in->sin_port)] == BLOCKED_UDP) {
         return false;
     }
     errno = ENETUNREACH;
@@ -132,7 +133,8 @@ sendto(int fd, const void *bytes, size_t len, int flags, const struct sockaddr *
 {
     const struct sockaddr_in *in = (const void *)to;
 
-    if (address_is_blocked(to) && machine->blocked[ntohs(in->sin_port)] == BLOCKED_ALL) {
+    if (address_is_blocked(to) && machine->blocked[ntohs(in->sin_port)] != 0 &&
+        machine->blocked[ntohs(in->sin_port)] != BLOCKED_TCP) {
         return (ssize_t)len;
     }
     return libc_sendto(fd, bytes, len, flags, to, size);

@@ -89,6 +89,11 @@ class Machines(Cluster):
             blocked = a in side and b in side and side[a] != side[b]
             self._write(a, _CLOCK.size + self.cluster_ports[b], bytes([blocked * (1 + udp)]))
 
+    def drop_udp(self, *deaf):
+        """No datagram reaches these nodes, until heal()."""
+        for a, b in itertools.product(range(len(self.nodes)), deaf):
+            self._write(a, _CLOCK.size + self.cluster_ports[b], bytes([3 * (a != b)]))
+
     def heal(self):
         """Ends all cuts."""
         self.cut()

@@ -144,9 +144,29 @@ membership_announce_caught_up(struct membership *c, usec_t now)
     membership_announce(c, now);
 }
 
+/* Tells the findings about the live members whose datagrams do not arrive. */
+static void
+udp_publish(struct membership *c)
+{
+    unsigned count = 0;
+    node_id first = 0;
+
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
+        if (m.state == MEMBER_ALIVE && m.lacks_udp) {
+            first = count++ == 0 || m.info->id < first ? m.info->id : first;
+        }
+    }
+    atomic_store(&c->node->no_udp_first, first);
+    atomic_store(&c->node->no_udp_count, count);
+}
+
 void
 membership_members_step(struct membership *c)
 {
+    if (c->node != NULL && c->swim_now >= c->members->udp_next) {
+        c->members->udp_next = c->swim_now + USEC_PER_SEC;
+        udp_publish(c);
+    }
     if (swim_is_isolated(c->swim) != c->members->is_isolated) {
         c->members->is_isolated = !c->members->is_isolated;
         c->out.members_moved = true;

@@ -9,6 +9,7 @@
 struct membership_members {
     usec_t wake_at; /* of swim's timers */
     bool is_isolated;
+    usec_t udp_next;                   /* the next count of the members without UDP */
     usec_t accused_next, refused_next; /* the next such events */
 };
 
@@ -22,5 +23,5 @@ void membership_announce(struct membership *c, usec_t now);
 void membership_announce_ring(struct membership *c, usec_t now);
 /* Announces CLUSTER_CAUGHT_UP for the current ring, until the next membership_announce_ring(). */
 void membership_announce_caught_up(struct membership *c, usec_t now);
-/* Reports that this node has begun or ceased to seem isolated. */
+/* Reports that this node has begun or ceased to seem isolated, and the members without UDP. */
 void membership_members_step(struct membership *c);

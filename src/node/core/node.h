@@ -189,6 +189,8 @@ struct node {
                                          consumer frees it */
     _Atomic unsigned      seeds;      /* enum cluster_join */
     char                  missing_seeds[128]; /* that have never answered; under config.lock */
+    _Atomic unsigned      no_udp_count; /* live members whose datagrams do not arrive */
+    _Atomic node_id       no_udp_first; /* the lowest of them */
     struct node_keys      keys;
     _Atomic int           accepting;  /* 1 while listeners accept */
     _Atomic bool          recovering; /* keys are unavailable: data is loading, or the cluster

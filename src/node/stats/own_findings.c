@@ -177,6 +177,28 @@ overload_check(struct finding_list *l, const struct worker *w)
     }
 }
 
+static void
+udp_check(struct finding_list *l, const struct worker *w)
+{
+    unsigned count = atomic_load(&w->node->no_udp_count);
+    node_id first = atomic_load(&w->node->no_udp_first);
+    char name[CLUSTER_NAME_MAX];
+    char more[32] = "";
+
+    if (w->view == NULL || count == 0 || first == 0) {
+        return;
+    }
+    if (count > 1 && count + 1 >= w->view->count) {
+        finding_list_add(l, FINDING_udp_blocked, 0, "any other node");
+        return;
+    }
+    if (count > 1) {
+        snprintf(more, sizeof more, " and %u more", count - 1);
+    }
+    finding_list_add(l, FINDING_udp_blocked, count, "%s\t%s", view_name(w->view, first, name),
+                     more);
+}
+
 /* Adds what only the growth of counters shows. */
 static void
 counters_check(struct finding_list *l, const struct worker *w, struct slice node)
@@ -247,6 +269,7 @@ findings_decide(struct worker *w, char name[CLUSTER_NAME_MAX])
         setup_findings_add(&l, w, n->findings->first_limit);
         region_findings_add(&l, w);
         start_findings_add(&l, w);
+        udp_check(&l, w);
         finding_list_add_if(&l, FINDING_joining, v == NULL && settings_has_cluster(n->settings));
         for (unsigned id = 0; id < FINDINGS; id++) {
             finding_list_add_if(&l, (enum finding_id)id, n->findings->is_set[id]);

@@ -1,5 +1,6 @@
 #include "findings/verdict.h"
 #include "encoding/stat_lists.h"
+#include "findings/cluster_rules.h"
 #include "findings/finding_text.h"
 #include "findings/server_rules.h"
 
@@ -10,6 +11,7 @@
     "cluster yes,self 0,sync_status all,ready yes,majority yes,members 3,alive 3,dead 0,acting 3," \
     "replicas 2,quorum unused"
 #define MEMBER "state alive,place up,acts yes,weight 1,since 5,magpie_version 0.5.0,link ok"
+#define LONG   "nnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnn"
 #define WELL   "stats_list stats findings,findings 0,"
 #define USAGE  ",stats_list stats prefixes,keys 9,stats_list stats pools,pools 1,default:items 9"
 
@@ -74,6 +76,8 @@ static const struct {
     { "quorum_few_nodes", .head = "quorum refused,alive 1" },
     { "quorum_orphaned dead", "start n1,", "quorum refused,orphaned 0.0002,dead 1",
       .n1 = "state dead" },
+    { "quorum_orphaned dead", "nnn...,", "quorum refused,orphaned 0.0002,dead 1",
+      .n1 = "state dead,name " LONG LONG LONG LONG },
     { "quorum_orphaned stopped", "start n1,", "quorum refused,orphaned 0.0002,dead 0",
       .n1 = "state left" },
     { "quorum_resyncs", .head = "quorum refused,orphaned 0.0002,dead 0" },
@@ -81,7 +85,7 @@ static const struct {
     { "quorum_few_replicas", .head = "quorum refused,orphaned 0.0000" },
     { "quorum_few_replicas stopped", "(n1)", "quorum refused", .n1 = "state left" },
     { "quorum_waits", .head = "quorum waiting" },
-    { "clocks_differ", "by up to 1 m 00 s", .head = "clock_skew -60" },
+    { "clocks_differ", "by 1 m 00 s; no copy has been refused", .head = "clock_skew -60" },
     { "keys_differ", .head = "keys_behind 1" },
     { "dead", .head = "keys_behind 1", .n1 = "state dead" },
     { "link_fails link_fails", "n0 has no link to n1;", .n1 = "link down,lacks_writes yes" },
@@ -175,7 +179,7 @@ static const struct {
     { "disk_failed", "gateway web: x", .reply = { GATEWAY, GATEWAY, GATEWAY } },
     { "disk_failed", "n1: the data",
       .reply = { WELL, "stats_list stats metrics,disk_failed 1", WELL } },
-    { "rings_differ", "n2: the ring differs from that of n0",
+    { "rings_differ", "n2: the ring (the map of keys to nodes) differs from that of n0",
       .reply = { WELL "ring_digest a,ring_seconds 15", WELL "ring_digest b,ring_seconds 14",
                  WELL "ring_digest b,ring_seconds 15" } },
     { "pool_unused", .reply = { WELL USAGE ",s:options level=all", WELL USAGE, WELL USAGE } },
@@ -227,4 +231,21 @@ Test(verdict, replies_of_all_members_give_one_list)
             buf_free(&rows[k]);
         }
     }
+}
+
+Test(verdict, long_list_of_absent_nodes_counts_the_others)
+{
+    struct finding_list l = { .row = NULL };
+    struct buf rows = { 0 };
+    char text[FINDING_TEXT_MAX];
+
+    rows_add(&rows, "", "quorum refused,orphaned 0.5,dead 9," HEAD);
+    for (char id[] = "1:"; id[0] <= '9'; id[0]++) {
+        rows_add(&rows, id, "state dead,name " LONG "," MEMBER);
+    }
+    cluster_rules_apply(&l, slice_of(rows.ptr, rows.len));
+    cr_expect(strstr(finding_text_line(l.row, text), LONG " and 6 more, or give") != NULL, "%s",
+              text);
+    finding_list_fini(&l);
+    buf_free(&rows);
 }
