@@ -4,6 +4,7 @@
 #include "config.h"
 
 #include "admin/admin_handler.h"
+#include "encoding/member_summary.h"
 #include "encoding/uri.h"
 
 #include <jansson.h>
@@ -137,20 +138,23 @@ health_answer(struct call *c, bool needs_copies)
     if (admin_ask_rows(c, "stats cluster", &cluster) &&
         admin_ask_rows(c, "stats persist", &persist)) {
         state = node_state(c->admin, slice_of_buf(&cluster), slice_of_buf(&persist));
-        if (needs_copies && stat_rows_says(slice_of_buf(&cluster), "isolated", "yes") &&
-            (strcmp(state, "ready") == 0 || strcmp(state, "copying") == 0)) {
-            state = "isolated";
-        }
         bool has_copies = strcmp(state, "ready") == 0;
         /* All nodes may resync at once and serve meanwhile: a load balancer must keep them. */
         bool serves = has_copies || strcmp(state, "copying") == 0;
+        bool is_isolated = serves && stat_rows_says(slice_of_buf(&cluster), "isolated", "yes");
+        bool is_ready =
+            serves && (!needs_copies || (!is_isolated && node_had_copies(c->admin, has_copies)));
 
-        c->response->status =
-            serves && (!needs_copies || node_had_copies(c->admin, has_copies)) ? 200 : 503;
+        state = is_isolated ? "isolated" : state;
+        c->response->status = is_ready ? 200 : 503;
         j = admin_json(c);
         json_put_bool(&j, "live", true);
-        json_put_bool(&j, "ready", c->response->status == 200);
+        json_put_bool(&j, "ready", is_ready);
         admin_json_text(&j, "state", slice_of(state, strlen(state)));
+        if (stat_rows_says(slice_of_buf(&cluster), "cluster", "yes")) {
+            json_put_text(&j, "summary",
+                          member_summary_of_server(slice_of_buf(&cluster), slice_of_buf(&persist)));
+        }
         if (strcmp(state, "recovering") == 0) {
             stat_json_put(&j, "progress",
                           stat_rows_find(slice_of_buf(&persist), "recovery_progress"));

@@ -80,6 +80,12 @@ finding_text_line(const struct finding *f, char out[FINDING_TEXT_MAX])
 }
 
 const char *
+finding_text_label(const struct finding *f)
+{
+    return strcmp(f->label, "warning") == 0 ? finding_level_word(f->level) : f->label;
+}
+
+const char *
 finding_text_health(const struct finding_list *l)
 {
     return l->count > 0 && l->row[0].level < FINDING_NOTE ? finding_level_word(l->row[0].level)

@@ -12,6 +12,8 @@
 
 /* Writes "cause; remedy".  Returns out. */
 const char *finding_text_line(const struct finding *f, char out[FINDING_TEXT_MAX]);
+/* Returns the first word of its line in "magpiectl status".  That is never another level. */
+const char *finding_text_label(const struct finding *f);
 /* Returns the worst level of a list, or "ok" if it has only notes. */
 const char *finding_text_health(const struct finding_list *l);
 /* Writes the members "health", "findings" and "normal_states".  Scripts raise an alert if

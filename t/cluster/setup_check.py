@@ -21,7 +21,7 @@ from server import Server, program_exists  # noqa: E402
 
 def is_silent(node, reason):
     def findings():  # a busy machine may delay commands
-        return re.findall(r"(?m)^(?:advice|warning) +(?! |Commands for).*", succeed(node, "status"))
+        return re.findall(r"(?m)^(?:advice|warning|critical) +(?! |Commands for).*", succeed(node, "status"))
 
     tap.ok(poll(lambda: not findings()), reason, findings())
 

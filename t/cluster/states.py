@@ -15,7 +15,7 @@ import flash_files  # noqa: E402
 import pages  # noqa: E402
 import tap  # noqa: E402
 import web  # noqa: E402
-from cluster import AGREE, CTL, Cluster  # noqa: E402
+from cluster import AGREE, CTL, Cluster, Node, free_ports  # noqa: E402
 from explaining import store  # noqa: E402
 from server import Server, program_exists, wait_until  # noqa: E402
 
@@ -66,18 +66,47 @@ def dead_node_outside_the_ring_has_one_verdict():
             tap.ok(wait_until(lambda one=server: verdicts(one) == {True}, AGREE), "all say yes")
 
 
+def states(node):
+    """The node's state in each output."""
+    return {"status": re.search(r"(?m)^state +(\w+)", node.ctl("status")[1])[1],
+            "status on a terminal": re.search(r"(?m)^state +(\w+)", on_terminal(node, "status"))[1],
+            "its JSON": json.loads(node.ctl("status", "--json")[1])["summary"],
+            "nodes": node.ctl("nodes")[1].splitlines()[1].split()[-1],
+            "nodes on a terminal": on_terminal(node, "nodes").splitlines()[1].split()[1],
+            "their JSON": json.loads(node.ctl("nodes", "--json")[1])["members"][0]["summary"],
+            **{path: web.ask(node, "GET", path)[2]["summary"]
+               for path in ("/health", "/health/ready")}}
+
+
+def isolated_node_is_called_so_everywhere():
+    seed, = free_ports(1)
+    with Node(0, "--http=127.0.0.1:0", "--node-id=a", f"--join=127.0.0.1:{seed}",
+              "--cluster-port=-1") as node:
+        tap.ok(wait_until(lambda: set(states(node).values()) == {"isolated"}, AGREE), "isolated",
+               states(node))
+        answers = [web.ask(node, "GET", path) for path in ("/health", "/health/ready")]
+        tap.is_([(code, body["state"]) for code, _, body in answers],
+                [(200, "isolated"), (503, "isolated")], "it serves, but is not ready")
+        line = rf"(?m)^critical +a: .* from 127.0.0.1:{seed};.*  \[critical: isolated\]$"
+        tap.ok(wait_until(lambda: re.search(line, node.ctl("status")[1]), AGREE),
+               "the finding has its level, its name and the absent node", node.ctl("status")[1])
+        with Node(1, "--node-id=b", "--cluster=yes", f"--cluster-port={seed}"):
+            tap.ok(wait_until(lambda: set(states(node).values()) == {"serving"}, AGREE), "serving",
+                   states(node))
+
+
 def terminal_dashboard_and_manual_have_the_same_states():
     def found(pattern, path):
         return re.findall(pattern, pathlib.Path(pages.TOP, path).read_text())
 
-    tool = found(r'{ "(.+)", "(.+)", "(.+)" }', "src/ctl/cli/state_text.c")
+    tool = found(r'{ "(.+)", "(.+)", "(.+)" }', "src/encoding/member_summary.c")
     page = map(json.loads, found(r'\[".*"\]', "src/admin/page/state.js"))
     words = {True: "yes", False: "no", None: "-"}
     tap.is_([(row, words.get(value, value), text) for row, value, text, _ in page], tool,
             "dashboard")
     table, = found(r"(?s)\n\| state \|(.*?)\n\n", "doc/cluster.md")
-    tap.is_(set(re.findall(r"\n\| (.+?) \|", table)), {"serving", *(row[2] for row in tool)},
-            "manual")
+    tap.is_(set(re.findall(r"\n\| (.+?) \|", table)),
+            {"serving", "recovering", *(row[2] for row in tool)}, "manual")
 
 
 def shares(server):
@@ -110,5 +139,5 @@ def node_that_evicts_from_flash_is_full():
 if __name__ == "__main__":
     program_exists()
     tap.run([dead_node_outside_the_ring_has_one_verdict, node_that_evicts_is_full,
-             node_that_evicts_from_flash_is_full,
+             node_that_evicts_from_flash_is_full, isolated_node_is_called_so_everywhere,
              terminal_dashboard_and_manual_have_the_same_states])

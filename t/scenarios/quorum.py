@@ -284,7 +284,7 @@ def shown_with_two_nodes():
         code, text = other.ctl("sync-status")
         tap.ok(code == 1 and "n%d reaches no majority of the voters" % other.index in text,
                "sync-status says why it fails", text)
-        c.until(lambda: re.search(r"(?s)warning +no majority here.*\ndead .*check the network",
+        c.until(lambda: re.search(r"(?s)critical +no majority here.*\ndead .*check the network",
                                   other.ctl("status")[1]), "status advises no forget")
         shows(decider, "with it, but with one replica", "refused", majority=True, lease=True,
               cluster_minority=0, orphaned=0)

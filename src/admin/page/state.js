@@ -1,4 +1,4 @@
-// state.js - names a member's state, in the words of magpiectl (ctl/cli/state_text.c).
+// state.js - names a member's state, in the words of magpiectl (encoding/member_summary.c).
 
 // A row of the member, its value, the state and its tone.  The first match counts.
 const STATES = [
@@ -13,6 +13,7 @@ const STATES = [
     ["phase", "joining", "joining", "busy"],
     ["place", "joining", "joining", "busy"],
     ["place", null, "joining", "busy"],
+    ["isolated", true, "isolated", "bad"],
     ["witness", true, "voting", "good"],
     ["acts", false, "catching up", "busy"],
     ["slow", true, "slow", "warn"],

@@ -32,6 +32,28 @@ copies_text_keys(enum copies_text_keys keys, uint64_t replicas, uint64_t nodes,
     return out;
 }
 
+const char *
+copies_text_sentence(enum copies_text_keys keys, uint64_t replicas, uint64_t nodes,
+                     char out[COPIES_TEXT_MAX])
+{
+    unsigned long long copies = replicas < nodes ? replicas : nodes;
+
+    if (copies <= 1) {
+        snprintf(out, COPIES_TEXT_MAX, "each key is stored on only one node");
+    } else if (keys == COPIES_TEXT_ALL) {
+        snprintf(out, COPIES_TEXT_MAX, "each key is stored on %llu nodes", copies);
+    } else if (keys == COPIES_TEXT_HOT) {
+        snprintf(out, COPIES_TEXT_MAX,
+                 "often read keys are stored on %s%llu nodes; others may be on one, because memory "
+                 "has been full",
+                 copies > 2 ? "2 to " : "", copies);
+    } else {
+        snprintf(out, COPIES_TEXT_MAX,
+                 "each key should be stored on %llu nodes, but some may be on fewer now", copies);
+    }
+    return out;
+}
+
 bool
 copies_text_survival(struct slice surviving_hits, char out[COPIES_TEXT_MAX])
 {

@@ -46,32 +46,45 @@ curve_of(struct slice rows, const char *scope)
     return c;
 }
 
+/* Prints the hit ratio with twice the memory, without ending the line. */
+static void
+twice_print(FILE *out, const char *label, const char *scope, const struct curve *c)
+{
+    fprintf(out, "%-12s estimated hit ratio %s twice the memory: ", label, scope);
+    if (strcmp(c->twice, c->own) == 0) {
+        fprintf(out, "still %s", c->own);
+    } else {
+        fprintf(out, "%s instead of %s", c->twice, c->own);
+    }
+}
+
 void
 sizing_text_print(FILE *out, struct slice rows, bool is_cluster)
 {
     struct curve all = curve_of(rows, "cluster_"), node = curve_of(rows, "");
-    const char *scope = is_cluster ? "all nodes, " : "";
+    const char *scope = is_cluster ? "with, on all nodes," : "with";
 
     if (rows.len == 0 || (slice_is(stat_rows_find(rows, "state"), "off") && !all.has_twice)) {
         return;
     }
-    if (all.has_twice && strcmp(all.twice, all.own) == 0 && strcmp(all.four, all.own) == 0) {
-        fprintf(out, "more memory  %stwice the memory: still %s; four times gains nothing either\n",
-                scope, all.own);
-    } else if (all.has_twice) {
-        fprintf(out, "more memory  %stwice the memory: %s instead of %s; four times: %s\n", scope,
-                all.twice, all.own, all.four);
+    if (all.has_twice) {
+        twice_print(out, "more memory", scope, &all);
+        if (strcmp(all.twice, all.own) == 0 && strcmp(all.four, all.own) == 0) {
+            fputs("; four times gains nothing either\n", out);
+        } else {
+            fprintf(out, "; four times: %s\n", all.four);
+        }
     } else {
         fprintf(out, "more memory  its effect on the hit ratio is not known yet: too few reads%s\n",
                 is_cluster && node.has_twice ? " elsewhere" : "");
     }
     if (all.has_twice && all.has_less) {
-        fprintf(out, "less memory  %shalf the memory: %s; a quarter: %s\n", scope, all.half,
-                all.quarter);
+        fprintf(out, "less memory  estimated hit ratio %s half the memory: %s; a quarter: %s\n",
+                scope, all.half, all.quarter);
     }
     if (is_cluster && node.has_twice) {
-        fprintf(out, "this node    twice the memory: %s instead of %s; half: %s\n", node.twice,
-                node.own, node.half);
+        twice_print(out, "this node", "of its own keys with", &node);
+        fprintf(out, "; half: %s\n", node.half);
     }
 }
 

@@ -1,15 +1,13 @@
 /*
- * state_text.h - sums up a member's state, phase and place in plain words.
+ * state_text.h - shows a member's summary on a terminal, in place of its state, phase and place.
  *
- * admin/page/state.js has the same table. Tested in t/cluster/states.py.
+ * Tested in t/cluster/states.py.
  */
 #pragma once
 #include "ctl/cli/text_table.h"
-#include "encoding/member_list.h"
+#include "encoding/member_summary.h"
 
-/* m is from "stats cluster". Returns a static text. */
-const char *state_text_of(const struct listed_member *m);
-/* True if the output is for a person. Pipes and JSON get the rows of "stats cluster" instead. */
+/* True if the output is for a person. Pipes and JSON keep the words that scripts parse. */
 bool state_text_is_shown(bool is_json);
 /* Renames a table's columns of states to "summary", and hides all but the first. room has space for
  * all columns, and must outlive the table. */

@@ -160,6 +160,7 @@ word_colour(const char *word)
         { "serving", "green" },  { "voting", "green" },   { "stopping", "yellow" },
         { "slow", "yellow" },    { "catching up", "yellow" }, { "not answering", "yellow" },
         { "demoted", "yellow" }, { "in sync", "green" },  { "behind", "yellow" },
+        { "isolated", "red" },   { "recovering", "yellow" },
     };
 
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {

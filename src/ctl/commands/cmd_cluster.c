@@ -65,6 +65,7 @@ static const struct text_table_column node_columns[] = {
     { "NEXT", "next_share", TEXT_TABLE_SHARE, .spare = 2, .repeats = "share" },
     { "VERSION", "magpie_version", TEXT_TABLE_TEXT, .usual = "" },
     { "ADDRESS", "client", TEXT_TABLE_TEXT, .spare = 4, .repeats = "name" },
+    { "SUMMARY", "summary", .kind = TEXT_TABLE_STATE },
     { NULL, "node", .kind = TEXT_TABLE_TEXT },
     { NULL, "cluster", .kind = TEXT_TABLE_TEXT },
     { NULL, "in_ring", .kind = TEXT_TABLE_NUMBER },
@@ -85,7 +86,8 @@ member_cell(const struct listed_member *m, const char *column)
 }
 
 static void
-node_add(struct text_table *t, const struct listed_member *m, struct slice ring, bool is_json)
+node_add(struct text_table *t, const struct listed_member *m, const char *summary,
+         struct slice ring, bool is_json)
 {
     struct listed_member in_ring = member_list_find(ring, m->id);
 
@@ -93,7 +95,7 @@ node_add(struct text_table *t, const struct listed_member *m, struct slice ring,
         const char *column = t->column[i].name;
 
         if (strcmp(column, "summary") == 0) {
-            text_table_addf(t, "%s", state_text_of(m));
+            text_table_addf(t, "%s", summary);
         } else if (!is_json && strcmp(column, "state") == 0 && member_list_is_superseded(m)) {
             text_table_add(t, SLICE("superseded"));
         } else {
@@ -104,7 +106,7 @@ node_add(struct text_table *t, const struct listed_member *m, struct slice ring,
 
 /* Adds the row of a standalone server. self: the rows of "stats node". */
 static void
-node_add_alone(struct text_table *t, const char *place, struct slice self)
+node_add_alone(struct text_table *t, const char *place, struct slice self, const char *summary)
 {
     struct slice client = slice_of(place, strlen(place)), name = stat_rows_find(self, "name");
     const struct {
@@ -114,7 +116,7 @@ node_add_alone(struct text_table *t, const char *place, struct slice self)
         { "node", SLICE("0") },  { "state", SLICE("alive") },  { "phase", SLICE("up") },
         { "share", SLICE("1") }, { "next_share", SLICE("1") }, { "client", client },
         { "name", name.len == 0 || slice_is(name, "-") ? client : name },
-        { "summary", SLICE("serving") },
+        { "summary", slice_of(summary, strlen(summary)) },
         { "magpie_version", stat_rows_find(self, "magpie_version") },
     };
 
@@ -152,7 +154,7 @@ nodes_say(struct subcommand_call *c, struct slice rows, const struct text_table 
 err_t
 cmd_cluster_nodes(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct buf cluster = { 0 }, ring = { 0 }, self = { 0 };
+    struct buf cluster = { 0 }, ring = { 0 }, self = { 0 }, persist = { 0 };
     struct text_table t = TABLE(node_columns);
     struct text_table_column summed[sizeof node_columns / sizeof *node_columns];
     struct listed_member m;
@@ -166,13 +168,18 @@ cmd_cluster_nodes(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     if (!e && cluster.len > 0) {
         e = stat_query_ask(&c->link, "stats ring", &ring, d);
     }
+    e = e ? e : stat_query_try(&c->link, "stats persist", &persist, d);
     rest = stat_query_of(&cluster);
+    const char *own = member_summary_of_server(rest, stat_query_of(&persist));
+    struct slice own_id = stat_rows_find(rest, "self");
+
     while (!e && member_list_next(&rest, &m)) {
-        node_add(&t, &m, stat_query_of(&ring), (c->given & SUBCOMMAND_JSON) != 0);
+        node_add(&t, &m, slice_eq(m.id, own_id) ? own : member_summary_of(&m), stat_query_of(&ring),
+                 (c->given & SUBCOMMAND_JSON) != 0);
     }
     if (!e && cluster.len == 0) {
         e = cmd_cluster_self(&c->link, &self, d);
-        node_add_alone(&t, c->link.address, stat_query_of(&self));
+        node_add_alone(&t, c->link.address, stat_query_of(&self), own);
     }
     text_table_sort(&t);
     e = e ? e : nodes_say(c, stat_query_of(&cluster), &t, d);
@@ -180,6 +187,7 @@ cmd_cluster_nodes(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     buf_free(&cluster);
     buf_free(&ring);
     buf_free(&self);
+    buf_free(&persist);
     return e;
 }
 
@@ -228,7 +236,7 @@ static void
 state_add(struct text_table *t, struct slice cluster, struct slice id, struct slice place)
 {
     struct listed_member m = member_list_find(cluster, id);
-    const char *state = state_text_of(&m);
+    const char *state = member_summary_of(&m);
 
     text_table_add(t, m.state.len > 0 ? slice_of(state, strlen(state)) : place);
 }

@@ -9,6 +9,7 @@
 #include "ctl/cli/server_choice.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
+#include "ctl/cli/state_text.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
 #include <errno.h>
@@ -208,7 +209,11 @@ keys_list(struct subcommand_call *c, struct err_detail *d)
 
     for (unsigned i = 0; !e && i < ring.count; i++) {
         text_table_addf(&t, "%s", ring.id[i]);
-        text_table_addf(&t, "%s", i == 0 ? "seals" : "opens");
+        if (state_text_is_shown((c->given & SUBCOMMAND_JSON) != 0)) {
+            text_table_addf(&t, "%s", i == 0 ? "encrypts and decrypts" : "only decrypts");
+        } else {
+            text_table_addf(&t, "%s", i == 0 ? "seals" : "opens");
+        }
     }
     if (!e) {
         e = (c->given & SUBCOMMAND_JSON) != 0 ? list_say(&t, &ring, stat_query_of(&rows), d)
@@ -306,7 +311,8 @@ removal_check(struct subcommand_call *c, struct err_detail *d)
                     (int)node.len, node.ptr);
     }
     for (rest = stat_query_of(&rows); !e && stat_rows_seek(&rest, "skipped", &node);) {
-        fprintf(stderr, "magpiectl: gateway %.*s is left behind; derive its tenant's file again\n",
+        fprintf(stderr, "magpiectl: gateway %.*s is left behind with the old key; make its key "
+                "file anew with \"magpiectl keys tenant\" on a node, and copy it there\n",
                 (int)node.len, node.ptr);
     }
     buf_free(&rows);

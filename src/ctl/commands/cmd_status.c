@@ -50,16 +50,17 @@ status_print_server(const char *place, struct slice rows, struct slice self)
 }
 
 static void
-status_print_items(struct slice rows, struct slice self)
+status_print_items(struct slice rows, struct slice self, bool is_member)
 {
     uint64_t bytes = stat_query_number(rows, "bytes"),
              limit = stat_query_number(rows, "limit_maxbytes");
     uint64_t gets = stat_query_number(rows, "cmd_get");
 
-    printf("items        %llu, %.1f of %.0f MiB (%.1f %% full), %llu evicted\n",
+    printf("items        %llu, %.1f of %.0f MiB (%.1f %% full), %llu evicted%s\n",
            (unsigned long long)stat_query_number(rows, "curr_items"), (double)bytes / MIB,
            (double)limit / MIB, 100 * stat_sample_used(rows, self),
-           (unsigned long long)stat_query_number(rows, "evictions"));
+           (unsigned long long)stat_query_number(rows, "evictions"),
+           is_member ? " (on this node, copies included)" : "");
     printf("requests     %llu gets (%.2f %% hits), %llu sets\n", (unsigned long long)gets,
            percent(stat_query_number(rows, "get_hits"), gets),
            (unsigned long long)stat_query_number(rows, "cmd_set"));
@@ -91,7 +92,7 @@ status_print(struct slice rows, struct slice self, struct slice cluster)
     if (slice_is(stat_rows_find(cluster, "gateway"), "yes")) {
         status_print_gateway(cluster);
     } else {
-        status_print_items(rows, self);
+        status_print_items(rows, self, cluster.len > 0);
     }
     printf("connections  %llu of %llu, %llu rejected\n",
            (unsigned long long)stat_query_number(rows, "curr_connections"),
@@ -235,7 +236,8 @@ status_print_survival(struct slice rows)
     char text[COPIES_TEXT_MAX];
 
     if (!copies_text_survival(share, text)) {
-        puts("failover     cost unknown: too few hits, or a node does not report");
+        puts("failover     cost unknown: too few reads or reports to tell how many hits would "
+             "survive the loss of a node");
     } else if (slice_is(worst, "-")) {
         printf("failover     %s any node\n", text);
     } else {
@@ -243,15 +245,25 @@ status_print_survival(struct slice rows)
     }
 }
 
+/* Scripts parse the phase, so a pipe gets it beside the state. */
 static void
-status_print_state(struct slice rows, struct slice phase)
+status_print_phase(struct slice phase)
 {
-    struct listed_member self = member_list_find(rows, stat_rows_find(rows, "self"));
-
     if (!state_text_is_shown(false)) {
-        printf("phase        %.*s\n", (int)phase.len, phase.ptr);
-    } else if (self.state.len > 0) { /* a gateway is no member */
-        printf("state        %s\n", state_text_of(&self));
+        printf("phase        %.*s%s\n", (int)phase.len, phase.ptr,
+               slice_is(phase, "up") ? " (this process has finished starting)" : "");
+    }
+}
+
+static void
+status_print_state(const char *summary)
+{
+    const char *meaning = member_summary_explain(summary);
+
+    if (meaning) {
+        printf("state        %s (%s)\n", summary, meaning);
+    } else {
+        printf("state        %s\n", summary);
     }
 }
 
@@ -261,23 +273,28 @@ status_print_cluster(struct slice rows, const struct prefix_poll_keys *count)
     struct slice name = stat_rows_find(rows, "name"), phase = stat_rows_find(rows, "phase");
     uint64_t alive = stat_query_number(rows, "alive");
     bool is_in_sync = slice_is(member_list_sync_status(rows), "all");
-    enum copies_text_keys keys = copies_text_parse(stat_rows_find(rows, "partial_copies"));
+    enum copies_text_keys keys = is_in_sync
+                                     ? copies_text_parse(stat_rows_find(rows, "partial_copies"))
+                                     : COPIES_TEXT_UNKNOWN;
+    uint64_t replicas = stat_query_number(rows, "replicas");
+    size_t holders = member_list_count_holders(rows);
     char copies[COPIES_TEXT_MAX], text[PREFIX_POLL_TEXT_MAX];
 
     if (slice_is(phase, "joining")) { /* the node may know only itself */
         printf("cluster      %.*s: not joined yet\n", (int)name.len, name.ptr);
-        status_print_state(rows, phase);
+        status_print_phase(phase);
         return;
     }
-    printf("cluster      %.*s: %llu of %llu nodes alive, %s, %s\n",
-           (int)name.len, name.ptr, (unsigned long long)alive,
-           (unsigned long long)stat_query_number(rows, "members"),
-           copies_text_keys(is_in_sync ? keys : COPIES_TEXT_UNKNOWN,
-                            stat_query_number(rows, "replicas"), member_list_count_holders(rows),
-                            copies),
-           is_in_sync ? "in sync" : "not in sync");
-    status_print_state(rows, phase);
-    printf("keys         %s\n", prefix_poll_keys_text(count, text));
+    printf("cluster      %.*s: %llu of %llu nodes alive, ", (int)name.len, name.ptr,
+           (unsigned long long)alive, (unsigned long long)stat_query_number(rows, "members"));
+    if (!state_text_is_shown(false)) {
+        printf("%s, ", copies_text_keys(keys, replicas, holders, copies));
+    }
+    puts(is_in_sync ? "in sync" : "not in sync");
+    printf("copies       %s\n", copies_text_sentence(keys, replicas, holders, copies));
+    status_print_phase(phase);
+    printf("keys         %s%s\n", prefix_poll_keys_text(count, text),
+           count->answered == count->asked ? " (on all live nodes)" : "");
     status_print_survival(rows);
     release_text_print(rows);
     if (stat_query_number(rows, "gateways") > 0) {
@@ -320,6 +337,7 @@ struct status {
     struct prefix_poll_keys keys; /* of a cluster */
     struct app_sum apps;
     bool is_magpie; /* else it has no findings */
+    const char *summary; /* static */
     struct finding_list findings;
 };
 
@@ -403,7 +421,8 @@ status_print_findings(const struct status *st, bool is_top)
         const struct finding *f = &st->findings.row[i];
 
         if ((f->id == FINDING_delayed) == is_top) {
-            status_print_line(f->label, finding_text_line(f, text));
+            printf("%-12s %s  [%s: %s]\n", finding_text_label(f), finding_text_line(f, text),
+                   finding_level_word(f->level), f->name);
         }
     }
 }
@@ -446,6 +465,7 @@ status_say(struct member_poll *poll, const struct status *st, struct err_detail 
         status_say_cluster(&s, stat_query_of(&st->cluster), &st->keys);
     }
     if (st->is_magpie) {
+        json_put_text(&s.json, "summary", st->summary);
         finding_text_json(&st->findings, &s.json);
     } else {
         json_put_raw(&s.json, "findings", SLICE("[]"));
@@ -454,12 +474,40 @@ status_say(struct member_poll *poll, const struct status *st, struct err_detail 
     return output_end(&s, d);
 }
 
+static void
+status_print_all(const char *place, const struct status *st)
+{
+    char text[APP_SUM_TEXT_MAX];
+
+    status_print_findings(st, true);
+    status_print_server(place, stat_query_of(&st->rows), stat_query_of(&st->self));
+    if (st->is_magpie) {
+        status_print_state(st->summary);
+    }
+    status_print(stat_query_of(&st->rows), stat_query_of(&st->self), stat_query_of(&st->cluster));
+    if (st->cluster.len > 0 && app_sum_connections_text(&st->apps, text)) {
+        bool is_whole = !st->apps.is_of_gateway && st->apps.answered == st->apps.asked;
+
+        printf("applications %s%s\n", text, is_whole ? " (to the whole cluster)" : "");
+    }
+    status_print_line("last minute", app_sum_minute_text(&st->apps, text));
+    sizing_text_print(stdout, stat_query_of(&st->sizing), st->cluster.len > 0);
+    status_print_compression(stat_query_of(&st->compression));
+    if (st->flash.len > 0) {
+        flash_text_print(stdout, stat_query_of(&st->rows), stat_query_of(&st->flash),
+                         stat_query_of(&st->latency));
+    }
+    if (st->cluster.len > 0) {
+        status_print_cluster(stat_query_of(&st->cluster), &st->keys);
+    }
+    status_print_findings(st, false);
+}
+
 err_t
 cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     struct status st = { .rows = { 0 } };
     struct member_poll poll = { .link = &c->link, .connector = &c->members };
-    char text[APP_SUM_TEXT_MAX];
     err_t e = stat_query_ask(&c->link, "stats", &st.rows, d);
 
     (void)ret;
@@ -477,6 +525,7 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
         st.keys = prefix_poll_count(c, stat_query_of(&st.cluster));
     }
     st.is_magpie = st.self.len > 0 || st.cluster.len > 0 || st.recovery.len > 0;
+    st.summary = member_summary_of_server(stat_query_of(&st.cluster), stat_query_of(&st.recovery));
     if (!e && st.is_magpie) {
         e = verdict_poll_run(&poll, stat_rows_find(stat_query_of(&st.self), "magpie_version"),
                              &st.findings, d);
@@ -484,23 +533,7 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         e = status_say(&poll, &st, d);
     } else if (!e) {
-        status_print_findings(&st, true);
-        status_print_server(c->link.address, stat_query_of(&st.rows), stat_query_of(&st.self));
-        status_print(stat_query_of(&st.rows), stat_query_of(&st.self), stat_query_of(&st.cluster));
-        if (st.cluster.len > 0) {
-            status_print_line("applications", app_sum_connections_text(&st.apps, text));
-        }
-        status_print_line("last minute", app_sum_minute_text(&st.apps, text));
-        sizing_text_print(stdout, stat_query_of(&st.sizing), st.cluster.len > 0);
-        status_print_compression(stat_query_of(&st.compression));
-        if (st.flash.len > 0) {
-            flash_text_print(stdout, stat_query_of(&st.rows), stat_query_of(&st.flash),
-                             stat_query_of(&st.latency));
-        }
-        if (st.cluster.len > 0) {
-            status_print_cluster(stat_query_of(&st.cluster), &st.keys);
-        }
-        status_print_findings(&st, false);
+        status_print_all(c->link.address, &st);
     }
     finding_list_fini(&st.findings);
     buf_free(&st.rows);

@@ -100,15 +100,6 @@ answer_confirms(const struct round *r, struct slice a)
     return is_yes && !rings_differ(a, r->poll.cluster) && !settings_differ(a, r->poll.cluster);
 }
 
-/* Returns the state of the node that answers. It is not yet a member while it loads its files. */
-static const char *
-answer_state(struct slice a)
-{
-    struct listed_member self = member_list_find(a, stat_rows_find(a, "self"));
-
-    return stat_rows_says(a, "phase", "joining") ? "joining" : state_text_of(&self);
-}
-
 /* Describes the problem that a node reports about itself; empty if there is none. */
 static void
 answer_explain(struct slice a, struct slice first, char *out, size_t size)
@@ -145,7 +136,7 @@ answer_explain(struct slice a, struct slice first, char *out, size_t size)
                  (unsigned long long)stat_query_number(a, "copied_records"),
                  (unsigned long long)stat_query_number(a, "copied_bytes"));
     } else if (!stat_rows_says(a, "ready", "yes")) {
-        snprintf(out, size, "is not ready (%s)", answer_state(a));
+        snprintf(out, size, "is not ready (%s)", member_summary_of_server(a, SLICE("")));
     } else if (rings_differ(a, first)) {
         struct slice id = stat_rows_find(first, "self"), name = member_list_name(first, id, id);
 
@@ -347,10 +338,12 @@ round_print_in_sync(const struct round *r)
 {
     struct slice a = r->poll.cluster;
     char text[COPIES_TEXT_MAX];
+    uint64_t replicas = stat_query_number(a, "replicas");
+    size_t holders = member_list_count_holders(a);
 
     printf("in sync: %zu nodes, %s", r->nodes,
-           copies_text_keys(r->keys, stat_query_number(a, "replicas"), member_list_count_holders(a),
-                            text));
+           state_text_is_shown(false) ? copies_text_sentence(r->keys, replicas, holders, text)
+                                      : copies_text_keys(r->keys, replicas, holders, text));
     if (r->keys != COPIES_TEXT_ALL &&
         copies_text_survival(stat_rows_find(a, "surviving_hits"), text)) {
         printf("; %s a node", text);
@@ -379,9 +372,16 @@ static void
 round_warn(const struct round *r, struct json *j)
 {
     struct slice asking = settings_text_find_asking(r->poll.cluster);
+    struct slice missing = stat_rows_find(r->poll.cluster, "missing_seeds");
     char text[MEMBER_POLL_NAME_MAX + 100];
     size_t count = 0;
 
+    if (missing.len > 0) {
+        snprintf(text, sizeof text,
+                 "a node is missing: the setting join names %.*s, where none has answered so far",
+                 (int)missing.len, missing.ptr);
+        warning_say(j, &count, text);
+    }
     if (asking.len > 0) {
         snprintf(text, sizeof text,
                  "%.*s asks for a value that is not in force; see \"magpiectl status\"",

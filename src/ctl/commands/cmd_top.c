@@ -87,7 +87,7 @@ place_update(struct place *p, const struct member_reply *r, bool is_json)
     struct slice state = r->error ? SLICE("silent") : r->member.state;
 
     if (state_text_is_shown(is_json)) {
-        const char *text = r->error ? "not answering" : state_text_of(&r->member);
+        const char *text = r->error ? "not answering" : member_summary_of(&r->member);
 
         state = slice_of(text, strlen(text));
     }

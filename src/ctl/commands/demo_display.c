@@ -67,7 +67,7 @@ node_add(struct text_table *t, const struct demo *d, const struct demo_node *n, 
          struct slice cluster)
 {
     struct listed_member m = member_at(ring, n->client), listed = member_at(cluster, n->client);
-    const char *state = listed.id.len > 0 ? state_text_of(&listed) : "alive";
+    const char *state = listed.id.len > 0 ? member_summary_of(&listed) : "alive";
     struct slice share = member_list_value(&m, "share");
     uint64_t copied = number_ask(d, n, "stats cluster", "copied_records");
 

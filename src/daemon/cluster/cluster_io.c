@@ -59,8 +59,9 @@ alone_log(struct cluster_io *g)
                  g->join);
     } else if (g->is_alone && !was) {
         log_line(LOG_LEVEL_WARNING,
-                 "cluster: no other member found at \"%.100s\" (join); serving alone and retrying",
-                 g->join);
+                 "cluster: no other member found at \"%.100s%s\" (join); serving alone and "
+                 "retrying",
+                 g->join, strlen(g->join) > 100 ? "..." : "");
         seed_port_warn(g);
     } else if (was && !g->is_alone) {
         log_line(LOG_LEVEL_NOTICE, "cluster: other members found; %zu members",

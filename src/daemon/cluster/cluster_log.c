@@ -333,8 +333,8 @@ static void
 votes_log(const struct membership_event *n)
 {
     if (n->kind == MEMBERSHIP_STALLED) {
-        log_line(LOG_LEVEL_WARNING, "cluster: the voters are alive but do not answer; check for a "
-                 "firewall that drops UDP");
+        log_line(LOG_LEVEL_WARNING, "cluster: the nodes are alive, but their votes on a change of "
+                 "members do not arrive; check for a firewall that drops UDP");
     } else if (n->kind == MEMBERSHIP_SLOW_DISK) {
         log_line(LOG_LEVEL_WARNING, "cluster: vote not saved within %d ms, check the disk; sent "
                  "it anyway", (int)(CONSENSUS_SAVE_WAIT / USEC_PER_MSEC));
@@ -345,8 +345,8 @@ votes_log(const struct membership_event *n)
         log_line(LOG_LEVEL_NOTICE, "cluster: met a larger or older cluster; this node joins it "
                  "with its records");
     } else if (n->on) {
-        log_line(LOG_LEVEL_NOTICE, "cluster: not all members can vote; gossip changes the ring, as "
-                 "in release 0.1.0");
+        log_line(LOG_LEVEL_NOTICE, "cluster: not all members can vote, because UDP is blocked or "
+                 "one is of release 0.1.0; nodes join and leave without a vote meanwhile");
     } else {
         log_line(LOG_LEVEL_NOTICE, "cluster: all members can vote; the voters decide the ring");
     }
@@ -463,10 +463,10 @@ reach_log(const struct membership_event *n)
                      : "cluster: this node is no longer isolated");
     } else if (n->kind == MEMBERSHIP_MINORITY) {
         log_line(n->on ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, n->on
-                     ? "cluster: no majority of the ring is reachable; quorum keys are refused "
+                     ? "cluster: no majority of the nodes is reachable; quorum keys are refused "
                        "and no node is replaced or added; use \"magpiectl forget\" for "
                        "permanently lost nodes"
-                     : "cluster: a majority of the ring is reachable again");
+                     : "cluster: a majority of the nodes is reachable again");
     } else if (n->on) {
         log_line(LOG_LEVEL_ERROR, "cluster: most nodes cannot use the data links to this node; it "
                  "serves no keys until they work, check TCP on the cluster port");
@@ -550,7 +550,7 @@ cluster_log_comparison(struct cluster_log_reasons *last, const struct membership
     last->next[reason] = now + REASON_EVERY;
     /* The ring entry of a resync has its own line. */
     log_line(reason == REASON_RESYNC ? LOG_LEVEL_INFO : LOG_LEVEL_NOTICE,
-             "cluster: comparing replicas with their primaries, %s",
+             "cluster: comparing replicas with their primaries, %s; clients are served meanwhile",
              membership_anti_entropy_reason_text(reason));
 }
 

@@ -389,8 +389,9 @@ peer_auth_error_text(const struct peer_auth *t, const struct tls *tls, int error
         return "uses a certificate, but this node has no peer_cert; or it is a port for clients";
     }
     if (t->settings->peer_cert[0] == '\0' && keyring_file_tenant(t->keys)[0] != '\0') {
-        return "refuses this tenant's keys (cluster_keys): derive them again after a missed "
-               "rotation, or check cluster_name and that it runs 0.5.0 or later";
+        return "refuses this tenant's keys (cluster_keys): after a missed rotation, make them anew "
+               "with \"magpiectl keys tenant\"; else check cluster_name and that it runs 0.5.0 or "
+               "later";
     }
     if (t->settings->peer_cert[0] == '\0') {
         return "has none of this node's keys (cluster_keys), or another cluster_name";

@@ -123,6 +123,21 @@ Test(log, a_line_with_fields_in_each_form)
     cr_expect_str_eq(text_take(fd), "", "standard error has none of it");
 }
 
+Test(log, a_level_is_named_once)
+{
+    int fd = stderr_capture();
+
+    log_line(LOG_LEVEL_WARNING, "warning: disk: full");
+    cr_expect_str_eq(text_take(fd), "warning: disk: full\n");
+    log_set_output(LOG_FORM_DATED, take);
+    log_line(LOG_LEVEL_WARNING, "warning: disk: full");
+    cr_expect_str_eq(taken + TIME_LEN, " warning disk: full\n");
+    log_set_output(LOG_FORM_JSON, take);
+    log_line(LOG_LEVEL_WARNING, "warning: disk: full");
+    cr_expect(strstr(taken, "\"warning\",\"subject\":\"disk\",\"message\":\"full\"}") != NULL,
+              "%s", taken);
+}
+
 /* However long and strange: the object ends, and its strings are UTF-8. */
 Test(log, an_object_is_always_whole)
 {
