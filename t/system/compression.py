@@ -166,7 +166,7 @@ def clients_notice_nothing():
 
 def obstacles_are_reported():
     """A setting that turns compression off is reported once; a build without it, on request."""
-    warning = "warning: compression=auto has no effect: "
+    warning = "compression=auto has no effect: "
     for options, reason in (
             [(("-m", 8), "memory_limit is below 16m"),
              (("-f", 1.5), "an option such as -f or -n selects memcached's slab classes"),
