@@ -210,22 +210,29 @@ accusation_step(struct swim *s, const struct swim_event *ev, const struct gossip
     }
 }
 
+static void
+datagram_heard(struct swim *s, node_id from)
+{
+    uint16_t index = member_table_find(&s->table, from);
+
+    if (index != MEMBER_TABLE_NONE) {
+        s->table.at[index].answers = 0;
+    }
+    swim_pause_heard(s);
+    swim_silence_heard(s, from);
+}
+
 /* Handles a datagram. Answers only its first request, to prevent amplification attacks. Real
  * nodes send one request per datagram. */
 static void
 packet_step(struct swim *s, const struct swim_event *ev)
 {
-    uint16_t sender = member_table_find(&s->table, ev->from);
     bool asked = false, refuted = false;
 
     if (ev->from == swim_self(s)->info->id) {
         return;
     }
-    if (sender != MEMBER_TABLE_NONE) {
-        s->table.at[sender].answers = 0;
-    }
-    swim_pause_heard(s);
-    swim_silence_heard(s, ev->from);
+    datagram_heard(s, ev->from);
     for (size_t i = 0; i < ev->count; i++) {
         const struct gossip_message *m = &ev->message[i];
 

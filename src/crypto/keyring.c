@@ -269,7 +269,7 @@ keyring_print(const struct keyring *r, struct buf *out)
     bool ok =
         name_len > 0
             ? buf_printf(out, "# The keys of one tenant's gateways.\ntenant %.*s\n", name_len, name)
-            : buf_printf(out, "# The keys of a cluster of Magpie. The first encrypts, all decrypt.\n");
+            : buf_printf(out, "# Magpie's cluster keys. The first encrypts, all decrypt.\n");
 
     ok = ok && (r->stamp == 0 || buf_printf(out, "stamp %lld\n", (long long)r->stamp));
     for (unsigned i = 0; ok && i < r->count; i++) {

@@ -21,7 +21,8 @@ from server import Server, program_exists  # noqa: E402
 
 def is_silent(node, reason):
     def findings():  # a busy machine may delay commands
-        return re.findall(r"(?m)^(?:advice|warning|critical) +(?! |Commands for).*", succeed(node, "status"))
+        text = succeed(node, "status")
+        return re.findall(r"(?m)^(?:advice|warning|critical) +(?! |Commands for).*", text)
 
     tap.ok(poll(lambda: not findings()), reason, findings())
 

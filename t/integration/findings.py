@@ -494,12 +494,12 @@ def firewall_without_udp():
         node = c.node(0)
         c.synced()
         c.drop_udp(2)
-        shows(node, "udp_blocked")
+        shows(c.node(2), "udp_blocked")
         check(poll(lambda: [text.partition(",")[0] for text in lines(node, "udp_blocked")] ==
                    ["n2: no UDP packet arrives from any other node"]), "it names the machine",
               lines(node, "udp_blocked"))
         c.heal()
-        shows(node, gone="udp_blocked")
+        shows(c.node(2), gone="udp_blocked")
 
 
 def broken_link():

@@ -132,9 +132,9 @@ ssize_t
 sendto(int fd, const void *bytes, size_t len, int flags, const struct sockaddr *to, socklen_t size)
 {
     const struct sockaddr_in *in = (const void *)to;
+    int blocked = in && in->sin_family == AF_INET ? machine->blocked[ntohs(in->sin_port)] : 0;
 
-    if (address_is_blocked(to) && machine->blocked[ntohs(in->sin_port)] != 0 &&
-        machine->blocked[ntohs(in->sin_port)] != BLOCKED_TCP) {
+    if (blocked == BLOCKED_ALL || blocked == BLOCKED_UDP) {
         return (ssize_t)len;
     }
     return libc_sendto(fd, bytes, len, flags, to, size);

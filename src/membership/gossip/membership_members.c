@@ -144,7 +144,7 @@ membership_announce_caught_up(struct membership *c, usec_t now)
     membership_announce(c, now);
 }
 
-/* Tells the findings about the live members whose datagrams do not arrive. */
+/* Tells the findings about the live members from which no datagram arrives. */
 static void
 udp_publish(struct membership *c)
 {
