@@ -54,7 +54,7 @@ member_summary_of_server(struct slice cluster, struct slice persist)
 }
 
 const char *
-member_summary_explain(const char *summary)
+member_summary_explain(const char *summary, bool is_gateway)
 {
     static const char *const words[][2] = {
         { "recovering", "it loads its files, and serves no key until then" },
@@ -69,6 +69,9 @@ member_summary_explain(const char *summary)
         { "unreachable", "most nodes cannot connect to its cluster port" },
     };
 
+    if (is_gateway && strcmp(summary, "joining") == 0) {
+        return "it looks for the nodes, and serves no key until it reaches one";
+    }
     for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
         if (strcmp(summary, words[i][0]) == 0) {
             return words[i][1];

@@ -13,4 +13,4 @@ const char *member_summary_of(const struct listed_member *m);
  * Both may be empty. */
 const char *member_summary_of_server(struct slice cluster, struct slice persist);
 /* Returns what a summary means, or NULL if it needs no explanation. */
-const char *member_summary_explain(const char *summary);
+const char *member_summary_explain(const char *summary, bool is_gateway);

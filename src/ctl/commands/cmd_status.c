@@ -256,9 +256,10 @@ status_print_phase(struct slice phase)
 }
 
 static void
-status_print_state(const char *summary)
+status_print_state(const char *summary, struct slice cluster)
 {
-    const char *meaning = member_summary_explain(summary);
+    bool is_gateway = stat_rows_says(cluster, "gateway", "yes");
+    const char *meaning = member_summary_explain(summary, is_gateway);
 
     if (meaning) {
         printf("state        %s (%s)\n", summary, meaning);
@@ -482,7 +483,7 @@ status_print_all(const char *place, const struct status *st)
     status_print_findings(st, true);
     status_print_server(place, stat_query_of(&st->rows), stat_query_of(&st->self));
     if (st->is_magpie) {
-        status_print_state(st->summary);
+        status_print_state(st->summary, stat_query_of(&st->cluster));
     }
     status_print(stat_query_of(&st->rows), stat_query_of(&st->self), stat_query_of(&st->cluster));
     if (st->cluster.len > 0 && app_sum_connections_text(&st->apps, text)) {

@@ -12,7 +12,7 @@ Test(refused_tenants, finding_names_the_prefixes_for_a_minute)
         { "WANCache:wiki:page:1 WANCache:wiki:user:2", "prefix \"WANCache:wiki:\"", 59 },
         { "WANCache:wiki:1 WANCache:global:2", "prefix \"WANCache:\"", 0 },
         { "user:17:name user:17:name", "prefix \"user:\"", 0 },
-        { "a:1 b:1 c:1 d:1", "prefix \"a:\", prefix \"b:\", prefix \"c:\"", 0 },
+        { "a:1 b:1 c:1 d:1", "prefix \"a:\", prefix \"b:\", prefix \"c:\" and others", 0 },
         { "bare other", "no prefix, see the log", 0 },
         { "a:1", NULL, 0 },
         { "a:1 a:2", NULL, 60 },
