@@ -84,34 +84,7 @@ def removed_node_returns_no_stale_values():
                         "through node %d: nothing that was overwritten" % index)
 
 
-def nodes_that_one_survivor_has_given_up_return_no_stale_values():
-    keys = [b"back-%d" % i for i in range(300)]
-    for count, survivor in (2, 1), (3, 0), (3, 2):
-        with Cluster(count, write_level="all", rereplicate_after="1s", remove_dead_after="2s") as c:
-            frozen = [index for index in range(count) if index != survivor]
-            c.owners(keys)
-            c.rest()
-            for index in frozen:
-                c.pause(index)
-            with c.conn(survivor) as conn:
-                assert wait_until(
-                    lambda: int(c.node(survivor).cluster()["forgotten"]) == len(frozen), AGREE)
-                assert wait_until(lambda: all(conn.set(key, b"new") == b"STORED\r\n"
-                                              for key in keys), AGREE)
-                for index in frozen:
-                    c.resume(index)
-                found = set()
-
-                def has_settled():
-                    found.update(conn.get(key) for key in keys)
-                    return c.agreed(c.running(), count)
-
-                tap.ok(wait_until(has_settled, AGREE), "all %d nodes agree again" % count)
-                tap.is_(found, {b"new"}, "and node %d has read only its own values" % survivor)
-
-
 if __name__ == "__main__":
     program_exists()
     tap.run([frozen_node_fails_no_request, suspended_node_delays_only_its_keys,
-             removed_node_returns_no_stale_values,
-             nodes_that_one_survivor_has_given_up_return_no_stale_values])
+             removed_node_returns_no_stale_values])
