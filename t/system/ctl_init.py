@@ -182,6 +182,16 @@ def regions_exchange_only_their_peer_files():
         tap.ok("BEGIN" not in made["node/region-ca.pem"], "a removed region's CA is not trusted")
 
 
+def new_team_gets_no_pool_that_has_other_users():
+    with Site() as site:
+        site.init("N1 --team default --team shop=x")
+        tap.ok("delete-prefix" in site.init("--remove-team shop")[1], "a removal names what stays")
+        before = files(site.top)
+        code, said = site.init("--team shop=y")
+        tap.ok(code == 2 and "has other users" in said and files(site.top) == before,
+               "the name is refused", said)
+
+
 def region_keeps_its_second_password():
     with Site() as site:
         site.init(EU)
@@ -462,7 +472,8 @@ if __name__ == "__main__":
              damaged_file_is_an_error, second_run_on_a_folder_is_refused,
              json_names_the_written_files, files_with_crlf_and_a_bom_mean_the_same,
              rotated_key_reaches_the_other_folders, regions_exchange_only_their_peer_files,
-             region_keeps_its_second_password, peer_that_does_not_fit_is_refused,
+             region_keeps_its_second_password,
+             new_team_gets_no_pool_that_has_other_users, peer_that_does_not_fit_is_refused,
              only_a_new_region_gets_region_flush, spelling_of_a_configuration_changes_nothing,
              edits_reach_new_files, line_that_the_daemon_refuses_is_an_error,
              teams_get_equal_reserves, machine_leaves_all_files,

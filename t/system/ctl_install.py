@@ -226,6 +226,20 @@ def only_a_later_rotation_replaces_a_key():
                         (0, offered if replaces else own, not replaces), f"{role[0]}: {stamp}")
 
 
+def gateway_refuses_another_cluster_after_a_rotation_in_either():
+    for stamps in (5, 6), (6, 5):
+        with Site() as site:
+            for node, stamp, letter in zip(("N1", "N2"), stamps, "AB"):
+                shutil.rmtree(site.cache, ignore_errors=True)
+                site.init(node)
+                (site.cache / "node/cluster.keys").write_text(f"stamp {stamp}\n{letter * 42}A=\n")
+                site.init("")
+                before = files(site.top)
+                code, said = site.install("gateway-default", "g")
+            tap.ok(code == 2 and "another cluster" in said and files(site.top) == before,
+                   f"stamps {stamps}", said)
+
+
 def failed_start_gives_the_reason_and_disables_the_unit():
     """Scripts stand in for systemd. Its status speaks if the journal has nothing."""
     systemctl = 'echo "$@" >> calls; [ $1 != status ] || echo exited with 71; [ $1 != restart ]'
@@ -278,5 +292,6 @@ if __name__ == "__main__":
              own_address_is_found_if_one_machine_has_it, each_tar_format_gives_the_same_files,
              node_leaves_memcached_its_memory, bad_archive_is_refused,
              second_attempt_is_told_how_to_go_on, only_a_later_rotation_replaces_a_key,
+             gateway_refuses_another_cluster_after_a_rotation_in_either,
              failed_start_gives_the_reason_and_disables_the_unit, file_of_the_package_is_no_edit,
              purge_removes_what_install_wrote])

@@ -199,8 +199,8 @@ app_sum_minute_text(const struct app_sum *s, char out[APP_SUM_TEXT_MAX])
                  time_text(quantile_of(s, 0.99), time[0]),
                  time_text(quantile_of(s, 0.999), time[1]));
     }
-    snprintf(out, APP_SUM_TEXT_MAX, "%s, %llu errors, %llu unanswered, %llu rejected connections",
-             latency, (unsigned long long)s->errors, (unsigned long long)s->unanswered,
+    snprintf(out, APP_SUM_TEXT_MAX, "%s, %llu errors, %llu unanswered, %llu rejected", latency,
+             (unsigned long long)s->errors, (unsigned long long)s->unanswered,
              (unsigned long long)s->rejected);
     return sum_is_known(s) ? out : NULL;
 }

@@ -50,7 +50,7 @@ curve_of(struct slice rows, const char *scope)
 static void
 twice_print(FILE *out, const char *label, const char *scope, const struct curve *c)
 {
-    fprintf(out, "%-12s estimated hit ratio %s twice the memory: ", label, scope);
+    fprintf(out, "%-12s %stwice the memory: ", label, scope);
     if (strcmp(c->twice, c->own) == 0) {
         fprintf(out, "still %s", c->own);
     } else {
@@ -62,10 +62,13 @@ void
 sizing_text_print(FILE *out, struct slice rows, bool is_cluster)
 {
     struct curve all = curve_of(rows, "cluster_"), node = curve_of(rows, "");
-    const char *scope = is_cluster ? "with, on all nodes," : "with";
+    const char *scope = is_cluster ? "all nodes, " : "";
 
     if (rows.len == 0 || (slice_is(stat_rows_find(rows, "state"), "off") && !all.has_twice)) {
         return;
+    }
+    if (all.has_twice || (is_cluster && node.has_twice)) {
+        fputs("hit ratio    the next lines estimate it for other amounts of memory\n", out);
     }
     if (all.has_twice) {
         twice_print(out, "more memory", scope, &all);
@@ -79,11 +82,11 @@ sizing_text_print(FILE *out, struct slice rows, bool is_cluster)
                 is_cluster && node.has_twice ? " elsewhere" : "");
     }
     if (all.has_twice && all.has_less) {
-        fprintf(out, "less memory  estimated hit ratio %s half the memory: %s; a quarter: %s\n",
-                scope, all.half, all.quarter);
+        fprintf(out, "less memory  %shalf the memory: %s; a quarter: %s\n", scope, all.half,
+                all.quarter);
     }
     if (is_cluster && node.has_twice) {
-        twice_print(out, "this node", "of its own keys with", &node);
+        twice_print(out, "this node", "", &node);
         fprintf(out, "; half: %s\n", node.half);
     }
 }

@@ -30,9 +30,10 @@ struct install {
     struct file_set files; /* of this machine */
     const char *source;    /* the role's folder, or "-" for the archive */
     struct buf archive;
-    const char *etc;  /* the directory for configurations, relative to the root */
-    const char *cure; /* how to start anew on a machine that has another cluster's files */
-    bool is_plain;    /* the source has no secrets */
+    const char *etc;      /* the directory for configurations, relative to the root */
+    bool has_other_seeds; /* the folder's join shares no address with that of the last run */
+    const char *cure;     /* how to start anew on a machine that has another cluster's files */
+    bool is_plain;        /* the source has no secrets */
 };
 
 /* Returns a file of the source, or NULL. The paths of an archive never reach the file system. */
@@ -179,10 +180,10 @@ keys_choose(struct install *in, const char *target, const char *text, usec_t own
                             "node's key file to node/cluster.keys, and run init again"
                           : "it was made by hand";
 
-    if (own > 0 && offered > own) {
-        file_set_put(s, target, text, FILE_SET_STATE);
-    } else if (own > 0 && offered == own) {
+    if (in->has_other_seeds || (own > 0 && offered == own)) {
         other_cluster_fail(in, target);
+    } else if (own > 0 && offered > own) {
+        file_set_put(s, target, text, FILE_SET_STATE);
     } else {
         file_set_notify(s,
                         file_set_text(s,
@@ -281,6 +282,32 @@ member_install(struct install *in, const char *conf, const char *host)
                  PACKAGE_NODE);
 }
 
+static bool
+lists_overlap(const char *a, const char *b)
+{
+    for (struct slice rest = file_set_slice(a); rest.len > 0;) {
+        struct slice one = lines_trim(slice_take(&rest, ','));
+
+        for (struct slice others = file_set_slice(b); others.len > 0;) {
+            if (slice_eq(one, lines_trim(slice_take(&others, ',')))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* A gateway has no certificate that would name its cluster. */
+static bool
+seeds_have_all_changed(struct install *in, const char *conf)
+{
+    struct file_set *s = &in->files;
+    const char *record = file_set_get(s, record_name(in, "magpied-gateway.conf"));
+    const char *earlier = conf_text_value(s, record, SETTING_join);
+
+    return earlier && !lists_overlap(earlier, conf_text_value(s, conf, SETTING_join));
+}
+
 static void
 gateway_install(struct install *in, const char *conf, bool starts)
 {
@@ -292,6 +319,7 @@ gateway_install(struct install *in, const char *conf, bool starts)
         file_set_fail(s, "--start would stop this machine's node; leave it out");
     }
     in->cure = "to change this gateway, remove that file, and install again with --start";
+    in->has_other_seeds = seeds_have_all_changed(in, conf);
     if (!in->is_plain) {
         keys_install(in, "tenant.keys", GATEWAY_KEYS);
     } else if (file_set_get(s, GATEWAY_KEYS)) {

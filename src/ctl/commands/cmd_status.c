@@ -50,17 +50,16 @@ status_print_server(const char *place, struct slice rows, struct slice self)
 }
 
 static void
-status_print_items(struct slice rows, struct slice self, bool is_member)
+status_print_items(struct slice rows, struct slice self)
 {
     uint64_t bytes = stat_query_number(rows, "bytes"),
              limit = stat_query_number(rows, "limit_maxbytes");
     uint64_t gets = stat_query_number(rows, "cmd_get");
 
-    printf("items        %llu, %.1f of %.0f MiB (%.1f %% full), %llu evicted%s\n",
+    printf("items        %llu, %.1f of %.0f MiB (%.1f %% full), %llu evicted\n",
            (unsigned long long)stat_query_number(rows, "curr_items"), (double)bytes / MIB,
            (double)limit / MIB, 100 * stat_sample_used(rows, self),
-           (unsigned long long)stat_query_number(rows, "evictions"),
-           is_member ? " (on this node, copies included)" : "");
+           (unsigned long long)stat_query_number(rows, "evictions"));
     printf("requests     %llu gets (%.2f %% hits), %llu sets\n", (unsigned long long)gets,
            percent(stat_query_number(rows, "get_hits"), gets),
            (unsigned long long)stat_query_number(rows, "cmd_set"));
@@ -92,7 +91,7 @@ status_print(struct slice rows, struct slice self, struct slice cluster)
     if (slice_is(stat_rows_find(cluster, "gateway"), "yes")) {
         status_print_gateway(cluster);
     } else {
-        status_print_items(rows, self, cluster.len > 0);
+        status_print_items(rows, self);
     }
     printf("connections  %llu of %llu, %llu rejected\n",
            (unsigned long long)stat_query_number(rows, "curr_connections"),
@@ -250,8 +249,7 @@ static void
 status_print_phase(struct slice phase)
 {
     if (!state_text_is_shown(false)) {
-        printf("phase        %.*s%s\n", (int)phase.len, phase.ptr,
-               slice_is(phase, "up") ? " (this process has finished starting)" : "");
+        printf("phase        %.*s\n", (int)phase.len, phase.ptr);
     }
 }
 
@@ -294,8 +292,10 @@ status_print_cluster(struct slice rows, const struct prefix_poll_keys *count)
     puts(is_in_sync ? "in sync" : "not in sync");
     printf("copies       %s\n", copies_text_sentence(keys, replicas, holders, copies));
     status_print_phase(phase);
-    printf("keys         %s%s\n", prefix_poll_keys_text(count, text),
-           count->answered == count->asked ? " (on all live nodes)" : "");
+    printf("keys         %s\n", prefix_poll_keys_text(count, text));
+    printf("scope        the lines up to \"connections\" count only this process%s; \"keys\" counts "
+           "each key of the cluster once\n",
+           stat_rows_says(rows, "gateway", "yes") ? "" : ", with its copies of keys");
     status_print_survival(rows);
     release_text_print(rows);
     if (stat_query_number(rows, "gateways") > 0) {
@@ -486,10 +486,8 @@ status_print_all(const char *place, const struct status *st)
         status_print_state(st->summary, stat_query_of(&st->cluster));
     }
     status_print(stat_query_of(&st->rows), stat_query_of(&st->self), stat_query_of(&st->cluster));
-    if (st->cluster.len > 0 && app_sum_connections_text(&st->apps, text)) {
-        bool is_whole = !st->apps.is_of_gateway && st->apps.answered == st->apps.asked;
-
-        printf("applications %s%s\n", text, is_whole ? " (to the whole cluster)" : "");
+    if (st->cluster.len > 0) {
+        status_print_line("applications", app_sum_connections_text(&st->apps, text));
     }
     status_print_line("last minute", app_sum_minute_text(&st->apps, text));
     sizing_text_print(stdout, stat_query_of(&st->sizing), st->cluster.len > 0);

@@ -33,6 +33,18 @@ pools_text_find(const struct pools *pools, const char *name)
 }
 
 bool
+pools_text_has_other_tenant(const struct pools *pools, unsigned id, const char *team)
+{
+    for (unsigned i = 0; i < pools->tenant_count; i++) {
+        if (pools->tenant[i].right[id] != POOL_RIGHT_NONE &&
+            !slice_is(pools->tenant[i].name, team)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
 pools_text_has_user(const struct pools *pools, unsigned id, const char *team)
 {
     const struct pool_tenant *tenant = pools_find_tenant(pools, file_set_slice(team));

@@ -26,6 +26,8 @@ struct pools *pools_text_read(struct file_set *s);
 const struct pool *pools_text_find(const struct pools *pools, const char *name);
 /* True if the login may write the pool. */
 bool pools_text_has_user(const struct pools *pools, unsigned id, const char *team);
+/* True if a login other than the team may read or write the pool. */
+bool pools_text_has_other_tenant(const struct pools *pools, unsigned id, const char *team);
 /* Returns "sessions" or "locks"; "" for a team's own pool. */
 const char *pools_text_use_name(enum pools_text_use use);
 /* Tells use and team from the name of a pool. Any other name counts as that of a team. */

@@ -38,29 +38,17 @@ secrets_remove(struct file_set *s, const char *team)
     file_set_remove(s, teams_conf_name(s, team));
 }
 
-static bool
-pool_has_other_tenant(const struct pools *pools, unsigned id, const char *team)
-{
-    for (unsigned i = 0; i < pools->tenant_count; i++) {
-        if (pools->tenant[i].right[id] != POOL_RIGHT_NONE &&
-            !slice_is(pools->tenant[i].name, team)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* True if another team has a pool that would get some of this pool's keys without it. */
 static bool
 keys_would_pass(const struct pools *pools, unsigned id, const char *team)
 {
     const struct pool_prefix *end = pools->prefix + pools->prefix_count;
-    bool passes = pool_has_other_tenant(pools, POOLS_DEFAULT, team);
+    bool passes = pools_text_has_other_tenant(pools, POOLS_DEFAULT, team);
 
     for (const struct pool_prefix *own = pools->prefix; own < end; own++) {
         for (const struct pool_prefix *p = pools->prefix; own->pool == id && p < own; p++) {
-            passes |=
-                slice_starts(own->bytes, p->bytes) && pool_has_other_tenant(pools, p->pool, team);
+            passes |= slice_starts(own->bytes, p->bytes) &&
+                      pools_text_has_other_tenant(pools, p->pool, team);
         }
     }
     return passes;
@@ -73,7 +61,7 @@ line_remove(struct file_set *s, const struct pools *pools, unsigned id, const ch
     const char *team = arg;
 
     line = pools_text_replace_user(s, line, team, NULL);
-    if (!teams_has_pool(team, &pools->pool[id]) || pool_has_other_tenant(pools, id, team)) {
+    if (!teams_has_pool(team, &pools->pool[id]) || pools_text_has_other_tenant(pools, id, team)) {
         return line;
     }
     if (!keys_would_pass(pools, id, team)) {
@@ -96,6 +84,11 @@ team_removal_remove(struct file_set *s, const char *team)
     pools_text_edit(s, line_remove, team);
     secrets_remove(s, team);
     reserves_grow(s);
+    file_set_notify(s, file_set_text(s,
+                                     "the items of %s stay in the cache, and a later team with "
+                                     "the same prefix could read them; once the nodes have this "
+                                     "folder, remove them with magpiectl delete-prefix",
+                                     team));
     struct pools *pools = pools_text_read(s);
 
     if (pools && pools->tenant_count == 0) {

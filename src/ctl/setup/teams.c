@@ -4,7 +4,10 @@
 #include "ctl/setup/reserves.h"
 #include "ctl/setup/secrets.h"
 #include "settings/pools_print.h"
+#include "types/limits.h"
 #include "types/region.h"
+
+#include <assert.h>
 
 #define NAME_LETTERS  "abcdefghijklmnopqrstuvwxyz0123456789-_"
 #define GATEWAY_LINES "listen = 127.0.0.1\nthreads = 1\nhttp = no\ncluster_commands = no\n"
@@ -61,6 +64,19 @@ printed_take(struct file_set *s, struct buf *printed, bool is_complete)
     }
     buf_free(printed);
     return text;
+}
+
+/* Returns the bytes of a prefix, which may have escapes such as %20; empty after an error. */
+static struct slice
+prefix_decode(struct file_set *s, const char *prefix, char room[KEY_MAX])
+{
+    struct pools *alone = pools_text_parse(s, file_set_text(s, "alone prefix=%s", prefix));
+    struct slice bytes = alone && alone->prefix_count > 0 ? alone->prefix[0].bytes : SLICE("");
+
+    assert(bytes.len <= KEY_MAX);
+    bytes.ptr = memcpy(room, bytes.ptr, bytes.len);
+    pools_free(alone);
+    return bytes;
 }
 
 /* True if the team has a gateway, and that adds no prefix. */
@@ -198,25 +214,28 @@ own_prefix_add(struct file_set *s, const struct pools *pools, const char *team, 
         file_set_fail(s, "--team %.64s=%.64s: this team's gateway adds a prefix already", team,
                       prefix);
     } else {
-        /* The parser decodes the prefix, which may have escapes such as %20. */
-        struct pools *alone = pools_text_parse(s, file_set_text(s, "%s prefix=%s", team, prefix));
+        char room[KEY_MAX];
+        struct slice bytes = prefix_decode(s, prefix, room);
 
-        if (alone && alone->prefix_count > 0) {
-            prefix_claim(s, pools, team, prefix, alone->prefix[0].bytes);
+        if (bytes.len > 0) {
+            prefix_claim(s, pools, team, prefix, bytes);
         }
-        pools_free(alone);
     }
+}
+
+static const struct pool_prefix *
+prefix_find(const struct pools *pools, struct slice bytes)
+{
+    return bytes.len > 0 ? pools_prefix_of(pools, bytes) : NULL;
 }
 
 static bool
 prefix_is_of_team(struct file_set *s, const struct pools *pools, const char *prefix,
                   const char *team)
 {
-    struct pools *alone = pools_text_parse(s, file_set_text(s, "%s prefix=%s", team, prefix));
-    const struct pool_prefix *outer =
-        alone && alone->prefix_count > 0 ? pools_prefix_of(pools, alone->prefix[0].bytes) : NULL;
+    char room[KEY_MAX];
+    const struct pool_prefix *outer = prefix_find(pools, prefix_decode(s, prefix, room));
 
-    pools_free(alone);
     return outer && pools_text_has_user(pools, outer->pool, team);
 }
 
@@ -234,6 +253,13 @@ pools_adopt(struct file_set *s, const char *team)
 
         if (!teams_has_pool(team, pool)) {
             continue;
+        }
+        if (pools_text_has_other_tenant(old, id, team)) {
+            file_set_fail(s,
+                          "--team %s: the pool %s has other users; choose another name, or add "
+                          "%s to them in node/pools",
+                          team, pool->name, team);
+            break;
         }
         bool has_size = pool->reserve.share || pool->reserve.bytes || pool->max.share;
         const char *reserve = has_size ? NULL : reserves_add(s, pools_text_use_of(pool, &owner));
@@ -320,18 +346,12 @@ static bool
 prefix_is_listed(struct file_set *s, const struct pools *pools, const char *prefix,
                  const char *stem)
 {
-    /* The parser decodes the prefix, which may have escapes such as %20. */
-    struct pools *alone = pools_text_parse(s, file_set_text(s, "%s prefix=%s", stem, prefix));
-    bool is_listed = false;
+    char room[KEY_MAX];
+    struct slice bytes = prefix_decode(s, prefix, room);
+    const struct pool_prefix *found = prefix_find(pools, bytes);
 
-    if (alone && alone->prefix_count > 0) {
-        const struct pool_prefix *found = pools_prefix_of(pools, alone->prefix[0].bytes);
-
-        is_listed = found && slice_eq(found->bytes, alone->prefix[0].bytes) &&
-                    strncmp(pools->pool[found->pool].name, stem, strlen(stem)) == 0;
-    }
-    pools_free(alone);
-    return is_listed;
+    return found && slice_eq(found->bytes, bytes) &&
+           strncmp(pools->pool[found->pool].name, stem, strlen(stem)) == 0;
 }
 
 bool

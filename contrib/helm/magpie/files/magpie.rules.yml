@@ -129,7 +129,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The clocks of {{ $labels.instance }} and another node differ by {{ $value | humanizeDuration }}"
-          description: "Replication fails. Check NTP, and stop no node until then. magpiectl sync-status names the nodes."
+          description: "Copies of writes can be refused. Check NTP, and stop no node until then. magpiectl sync-status names the nodes."
       - alert: MagpieKeysDiffer
         expr: magpie_cluster_keys_behind > 0
         for: 15m

@@ -10,9 +10,8 @@
     "STAT " scope "hit_ratio_quarter " a "\r\nSTAT " scope "hit_ratio_half " b "\r\nSTAT " scope   \
     "hit_ratio " c "\r\nSTAT " scope "hit_ratio_double " d "\r\nSTAT " scope                       \
     "hit_ratio_quadruple " e "\r\n"
-#define ALONE "estimated hit ratio with "
-#define EACH  "estimated hit ratio with, on all nodes, "
-#define ALL   ROWS("cluster_", "0.7", "0.76", "0.8412", "0.9088", "0.9931")
+#define HEAD "hit ratio    the next lines estimate it for other amounts of memory\n"
+#define ALL  ROWS("cluster_", "0.7", "0.76", "0.8412", "0.9088", "0.9931")
 
 Test(sizing_text, lines_tell_what_is_known)
 {
@@ -26,17 +25,18 @@ Test(sizing_text, lines_tell_what_is_known)
         { ROWS("cluster_", "-", "-", "0.5", "-", "-"), false,
           "more memory  its effect on the hit ratio is not known yet: too few reads\n" },
         { ROWS("cluster_", "-", "-", "0.997", "0.997", "0.997"), false,
-          "more memory  " ALONE
-          "twice the memory: still 99.7 %; four times gains nothing either\n" },
+          HEAD "more memory  "
+               "twice the memory: still 99.7 %; four times gains nothing either\n" },
         { ROWS("cluster_", "-", "-", "0.976", "0.978", "0.99"), false,
-          "more memory  " ALONE "twice the memory: still 98 %; four times: 99.0 %\n" },
+          HEAD "more memory  twice the memory: still 98 %; four times: 99.0 %\n" },
         { ALL, false,
-          "more memory  " ALONE "twice the memory: 91 % instead of 84 %; four times: 99.3 %\n"
-          "less memory  " ALONE "half the memory: 76 %; a quarter: 70 %\n" },
+          HEAD "more memory  twice the memory: 91 % instead of 84 %; four times: 99.3 %\n"
+               "less memory  half the memory: 76 %; a quarter: 70 %\n" },
         { ROWS("", "-", "-", "0.5", "1.0000", "1.0000") ALL, true,
-          "more memory  " EACH "twice the memory: 91 % instead of 84 %; four times: 99.3 %\n"
-          "less memory  " EACH "half the memory: 76 %; a quarter: 70 %\n"
-          "this node    estimated hit ratio of its own keys with "
+          HEAD
+          "more memory  all nodes, twice the memory: 91 % instead of 84 %; four times: 99.3 %\n"
+          "less memory  all nodes, half the memory: 76 %; a quarter: 70 %\n"
+          "this node    "
           "twice the memory: 100 % instead of 50 %; half: not known yet\n" },
     };
 
