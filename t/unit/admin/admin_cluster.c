@@ -1,4 +1,5 @@
 /* Tests the routes for health, members and operator commands. */
+#define _GNU_SOURCE /* memmem() */
 #include "config.h"
 #include "admin/admin.h"
 #include "fake_node.h"
@@ -28,11 +29,28 @@ ask(const struct admin *a, const char *method, const char *target, const char *b
     return r;
 }
 
+/* Removes "summary", which t/cluster/states.py checks on real nodes. */
+static void
+drop_summary(struct buf *body)
+{
+    static const char name[] = ",\"summary\":\"";
+    char *from = memmem(body->ptr, body->len, name, strlen(name)), *end = body->ptr + body->len;
+
+    if (from != NULL) {
+        char *word = from + strlen(name);
+        char *to = (char *)memchr(word, '"', (size_t)(end - word)) + 1;
+
+        memmove(from, to, (size_t)(end - to));
+        body->len -= (size_t)(to - from);
+    }
+}
+
 static void
 expect(const struct admin *a, const char *target, unsigned status, const char *json)
 {
     struct admin_response r = ask(a, "GET", target, "");
 
+    drop_summary(&r.body);
     cr_expect(eq(uint, r.status, status), "%s", target);
     cr_expect(slice_is(slice_of(r.body.ptr, r.body.len), json), "%s: %.*s", target, (int)r.body.len,
               r.body.ptr);
