@@ -1,8 +1,8 @@
 #!/usr/bin/python3
-"""Runs the console blocks of the pages on clusters, persistence and flash, and compares their output.
+"""Runs the console blocks of the manual's pages, and compares their output.
 
-Only the ports differ from the pages.  A command that only reads is repeated until its output
-matches, because a script types faster than gossip spreads.
+Only the ports and the ages in seconds differ from the pages.  A command that only reads is repeated
+until its output matches, because a script types faster than gossip spreads.
 """
 
 import contextlib
@@ -23,14 +23,16 @@ from cluster import AGREE, CTL, PATIENCE, free_row  # noqa: E402
 from server import PROGRAM, program_exists, wait_until  # noqa: E402
 
 DEFINITION = re.compile(r"\w+(=|\(\))")
-READ_ONLY = re.compile(r"magpiectl .*\b(sync-status|get)\b")
+READ_ONLY = re.compile(r"magpiectl .*\b(status|get|where)\b")
+AGE = re.compile(r"\b\d+ s\b")
 
 
 def steps(page, port, count):
     """Returns the (command, output) pairs of count blocks, with port in place of 11211."""
     with open(os.path.join(TOP, "doc", page)) as source:
         text = "".join(re.findall(r"^```console\n(.*?)^```", source.read(), re.M | re.S)[:count])
-    text = re.sub(r"magpiectl (?!-s )", "magpiectl -s 127.0.0.1:11211 ", text)
+    text = re.sub(r"(?m)^\$ .*", lambda line: re.sub(
+        r"magpiectl (?!-s )", "magpiectl -s 127.0.0.1:11211 ", line[0]), text)
     text = re.sub(r"\b[12]121[1-5]\b", lambda found: str(int(found[0]) - 11211 + port), text)
     return re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", text, re.M)
 
@@ -51,9 +53,10 @@ def shell(folder, script):
 def check(folder, definitions, command, want):
     """Runs one command.  Returns true if it prints what the page shows."""
     outputs = []
+    want = AGE.sub("N s", want)
 
     def matches():
-        outputs.append(shell(folder, definitions + command))
+        outputs.append(AGE.sub("N s", shell(folder, definitions + command)))
         return outputs[-1] == want
 
     matched = wait_until(matches, AGREE) if READ_ONLY.match(command) else matches()
@@ -81,9 +84,14 @@ def follow(page, count=None):
                     os.kill(int(pid.read()), signal.SIGKILL)
 
 
+def tutorial_prints_what_is_shown():
+    """Start, store, kill the primary, read the status, recover."""
+    follow("tutorial.md")
+
+
 def cluster_recipes_print_what_is_shown():
     """Start, add, restart, drain, replace, stop."""
-    follow("cluster.md")
+    follow("operations.md")
 
 
 def value_survives_kill_as_shown():
@@ -98,5 +106,5 @@ def value_survives_stop_as_shown():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([cluster_recipes_print_what_is_shown, value_survives_kill_as_shown,
-             value_survives_stop_as_shown])
+    tap.run([tutorial_prints_what_is_shown, cluster_recipes_print_what_is_shown,
+             value_survives_kill_as_shown, value_survives_stop_as_shown])
