@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Tests those promises of doc/guarantees.md that compare the write levels in one failure.
+"""Tests those promises of doc/failures.md that compare the write levels in one failure.
 
 A key's prefix selects its level. Arguments name the scenarios to run.
 """

@@ -85,7 +85,9 @@ def sessions_and_locks_become_safe(home):
             c.leave(index)
             c.restart(index, config=config)
             pages.check(home, "$ %sin sync: ...\n" % after, at(c.node(index)))
-        pools.write_text(pages.blocks("doc/sessions.md", "conf")[0])
+        sessions, both = pages.blocks("doc/sessions.md", "conf")
+        tap.ok(both.startswith(sessions), "the first example is the pool of the steps")
+        pools.write_text(both)
         for config in configs:
             with config.open("a") as file:
                 file.write(pages.localized(name_pools, {"/etc/magpie/pools": pools}))

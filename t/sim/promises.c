@@ -1,5 +1,5 @@
 /*
- * promises.c - checks whole simulated clusters against doc/guarantees.md, with all features on.
+ * promises.c - checks whole simulated clusters against doc/failures.md, with all features on.
  *
  * Unlike nodes.c it has no probe in the nodes: judged/judge.h sees only the replies that clients
  * get, and the failures of the scenario.

@@ -1,5 +1,5 @@
 /*
- * judge.h - checks each reply against doc/guarantees.md.
+ * judge.h - checks each reply against doc/failures.md.
  *
  * It knows the ledger and the scenario, and nothing of the nodes. Each case in which it lets a
  * reply pass that a single memcached would not give is a sentence of the manual; README.md
