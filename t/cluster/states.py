@@ -104,7 +104,7 @@ def terminal_dashboard_and_manual_have_the_same_states():
     words = {True: "yes", False: "no", None: "-"}
     tap.is_([(row, words.get(value, value), text) for row, value, text, _ in page], tool,
             "dashboard")
-    table, = found(r"(?s)\n\| state \|(.*?)\n\n", "doc/cluster.md")
+    table, = found(r"(?s)\n\| state \|(.*?)\n\n", "doc/monitoring.md")
     tap.is_(set(re.findall(r"\n\| (.+?) \|", table)),
             {"serving", "recovering", *(row[2] for row in tool)}, "manual")
 

@@ -104,8 +104,8 @@ def http(home):
         return
     port = free_row(1)
 
-    def blocks(language):
-        return [localize(text, home, port) for text in pages.blocks("doc/http.md", language)]
+    def blocks(language, page="doc/http.md"):
+        return [localize(text, home, port) for text in pages.blocks(page, language)]
 
     *plain, with_token = blocks("console")
     with Server("--http", port):
@@ -115,7 +115,7 @@ def http(home):
     with Server("--config", config, env={"MAGPIE_HTTP": None}):
         pages.check(home, with_token)
     if has("promtool"):
-        pathlib.Path(home, "prometheus.yml").write_text(blocks("yaml")[0])
+        pathlib.Path(home, "prometheus.yml").write_text(blocks("yaml", "doc/monitoring.md")[0])
         shutil.copy(os.path.join(pages.TOP, "contrib", "monitoring", "magpie.rules.yml"), home)
         said = pages.shell(home, "promtool check config prometheus.yml && echo accepted")
         tap.ok(said.endswith("accepted\n"), "Prometheus accepts the configuration", said)

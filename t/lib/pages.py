@@ -15,10 +15,22 @@ CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
 PATIENCE = 200  # seconds for a script
 
 
-def blocks(page, language):
-    """Returns the page's fenced blocks of that language.  There must be at least one."""
+def section(text, title):
+    """Returns the text below the heading with that title, including its subsections."""
+    # A comment in a fenced block is no heading.
+    prose = re.sub(r"(?ms)^```.*?^```$", lambda block: " " * len(block[0]), text)
+    start = re.search(r"(?m)^(#+) %s$" % re.escape(title), prose)
+    assert start, "no heading %r" % title
+    end = re.compile(r"(?m)^#{1,%d} " % len(start[1])).search(prose, start.end())
+    return text[start.end():end.start() if end else None]
+
+
+def blocks(page, language, title=None):
+    """Returns the fenced blocks of that language, from the page or from its section with that
+    title.  There must be at least one."""
     with open(os.path.join(TOP, page)) as file:
-        found = re.findall(r"^```%s\n(.*?)^```$" % language, file.read(), re.M | re.S)
+        text = section(file.read(), title) if title else file.read()
+    found = re.findall(r"^```%s\n(.*?)^```$" % language, text, re.M | re.S)
     assert found, "%s has no %s block" % (page, language)
     return found
 

@@ -18,6 +18,7 @@ sys.dont_write_bytecode = True
 TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 sys.path.insert(0, os.path.join(TOP, "t", "lib"))
 
+import pages  # noqa: E402
 import tap  # noqa: E402
 from cluster import AGREE, CTL, PATIENCE, free_row  # noqa: E402
 from server import PROGRAM, program_exists, wait_until  # noqa: E402
@@ -27,10 +28,9 @@ READ_ONLY = re.compile(r"magpiectl .*\b(status|get|where)\b")
 AGE = re.compile(r"\b\d+ s\b")
 
 
-def steps(page, port, count):
-    """Returns the (command, output) pairs of count blocks, with port in place of 11211."""
-    with open(os.path.join(TOP, "doc", page)) as source:
-        text = "".join(re.findall(r"^```console\n(.*?)^```", source.read(), re.M | re.S)[:count])
+def steps(page, port, title):
+    """Returns the (command, output) pairs of a page or section, with port in place of 11211."""
+    text = "".join(pages.blocks("doc/" + page, "console", title))
     text = re.sub(r"(?m)^\$ .*", lambda line: re.sub(
         r"magpiectl (?!-s )", "magpiectl -s 127.0.0.1:11211 ", line[0]), text)
     text = re.sub(r"\b[12]121[1-5]\b", lambda found: str(int(found[0]) - 11211 + port), text)
@@ -64,9 +64,9 @@ def check(folder, definitions, command, want):
     return matched
 
 
-def follow(page, count=None):
+def follow(page, title=None):
     """Runs a page up to its first failure, then kills the nodes that are left."""
-    commands = steps(page, free_row(5), count)
+    commands = steps(page, free_row(5), title)
     tap.ok(commands, page + " has commands")
     with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder:
         pid_files = os.path.join(folder, "*.pid")
@@ -96,12 +96,12 @@ def cluster_recipes_print_what_is_shown():
 
 def value_survives_kill_as_shown():
     """One node with a data directory."""
-    follow("persistence.md")
+    follow("storage.md", "Data directory")
 
 
 def value_survives_stop_as_shown():
     """One node with a flash file. tasks.py runs the steps for a cluster."""
-    follow("flash.md", 1)
+    follow("storage.md", "Turn flash on")
 
 
 if __name__ == "__main__":

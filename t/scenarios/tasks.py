@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the steps of backup.md, usage.md, flash.md and sessions.md of doc/ on running clusters."""
+"""Runs the steps of storage.md, monitoring.md and sessions.md of doc/ on running clusters."""
 
 import contextlib
 import os
@@ -21,8 +21,10 @@ from server import Server, program_exists, wait_until  # noqa: E402
 
 USERS = [(b"user:%d" % i, b"hello") for i in range(1000)]
 # What may differ between a report and its example: figures with their units, and keys.
-FIGURE = r"\d[\d.]*(?: (?:[KMG]i)?B| %)?"
+FIGURE = r"\d[\d.]*(?: (?:[KMG]i)?B| %| [um]s)?"
 NAME = r"img_\d*|memc\.\S+|^:1:\S+|(?<=key=)\S+"
+# The sections of monitoring.md whose reports need a quiet cluster with a gateway.
+QUIET = "Read the status", "Gateways"
 
 
 def at(node):
@@ -40,10 +42,10 @@ def backup_steps_print_what_is_shown(home):
     """Back up, restore elsewhere, undo a flush, and run the line of the crontab."""
     with Cluster(3) as c, Server() as new:
         fill(c, USERS)
-        session = "".join(pages.blocks("doc/backup.md", "console"))
+        session = "".join(pages.blocks("doc/storage.md", "console", "Backup and restore"))
         pages.check(home, pages.localized(session, {"10.0.2.1:11211": "127.0.0.1:%d" % new.port}),
                     at(c.node(0)))
-        job = pages.blocks("doc/backup.md", "crontab")[0].splitlines()[-1].split(None, 6)[6]
+        job = pages.blocks("doc/storage.md", "crontab")[0].splitlines()[-1].split(None, 6)[6]
         tap.ok(not re.search(r"(?<!\\)%", job), "cron would end the command at a bare %")
         os.mkdir(home + "/nightly")
         job = pages.localized(job, {"/var/backups/magpie": "nightly", "\\%": "%"})
@@ -53,7 +55,7 @@ def backup_steps_print_what_is_shown(home):
 
 def flash_is_added_node_by_node(home):
     """The test restarts a node in the place of systemd."""
-    session = "".join(pages.blocks("doc/flash.md", "console")[1:])
+    session = "".join(pages.blocks("doc/storage.md", "console", "Add flash to a cluster"))
     with Cluster(3) as c:
         fill(c, USERS)
         for index in range(3):
@@ -134,9 +136,41 @@ def shape(line):
     return " +".join(map(re.escape, words)).replace("0", FIGURE).replace("NAME", r"\S+")
 
 
+def quiet_blocks():
+    return [block for title in QUIET
+            for block in pages.blocks("doc/monitoring.md", "console", title)]
+
+
+def status_looks_as_shown_on_a_terminal(home):
+    """The real output has exactly the lines of the page, apart from figures."""
+    status, gateways = quiet_blocks()
+    findings, = pages.blocks("doc/monitoring.md", "text", "Health")
+    with Cluster(3, node_id="cache-%d") as c, c.gateway("--node-id=web-1") as gateway, \
+            gateway.conn() as conn:
+        fill(c, USERS)
+
+        def check(command, shown, skipped=""):
+            want = skipped + "".join(shape(line) + "\n" for line in shown.splitlines())
+            said = []
+
+            def matches():
+                conn.ask(b"get %s\r\n" % b" ".join(key for key, _ in USERS), b"END\r\n")
+                script = "NO_COLOR=1 script -qc 'stty cols 100; %s' /dev/null" % command
+                said.append(pages.shell(home, at(c.node(0)) + script))
+                return re.fullmatch(want, said[-1])
+
+            tap.ok(wait_until(matches, AGREE), command, said[-1])
+
+        for block in status, gateways:
+            check(*block.removeprefix("$ ").split("\n", 1))
+        c.kill(2)
+        check("magpiectl status", findings, skipped=r"(?:.*\n)*")
+
+
 def usage_reports_look_as_shown(home):
     """Each line of the page needs a line of the same shape in the real output."""
-    session = "".join(pages.blocks("doc/usage.md", "console"))
+    session = "".join(block for block in pages.blocks("doc/monitoring.md", "console")
+                      if block not in quiet_blocks())
     settings = {"node_id": "cache-%d", "slow_log": "1us", "write_levels": "session:=all"}
     with Cluster(3, "-m", 4, **settings) as c, load(c.node(0)):
         fill(c, USERS)
@@ -156,7 +190,8 @@ def usage_reports_look_as_shown(home):
 if __name__ == "__main__":
     program_exists()
     for test in (backup_steps_print_what_is_shown, flash_is_added_node_by_node,
-                 sessions_and_locks_become_safe, usage_reports_look_as_shown):
+                 sessions_and_locks_become_safe, status_looks_as_shown_on_a_terminal,
+                 usage_reports_look_as_shown):
         with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder:
             tap.guarded(test, folder)
     tap.done()
