@@ -4,6 +4,7 @@
 The nodes have less memory and flash than on the page, and timeouts allow for a busy machine.
 """
 
+import glob
 import os
 import re
 import subprocess
@@ -107,6 +108,36 @@ def chunks_are_served_while_a_node_dies(home, replicas):
             tap.between(hits, CHUNKS * 7 // 8, CHUNKS, "and the dead node's chunks hit")
 
 
+def third_read_of_a_chunk_stays_in_its_zone():
+    """The gateway's zone has no node, so every read asks a primary in another zone."""
+    def crossed(conn):
+        stats = conn.stats(b"cluster")
+        return int(stats["cross_zone_bytes_in"]) + int(stats["cross_zone_bytes_out"])
+
+    size, keys, rounds = 50000, [b"chunk%d" % i for i in range(30)], []
+    with Cluster(1, zone="east") as c, \
+            Server("--gateway", "--zone=west", "-t", 1, "--join=" + c.seeds(None), *PATIENT) as g, \
+            g.conn() as conn:
+        assert wait_until(lambda: stores(g), AGREE)
+        for key in keys:
+            conn.set(key, os.urandom(size))
+        for _ in range(3):
+            before = crossed(conn)
+            for key in keys:
+                conn.ask(b"gets %s\r\n" % key, b"END\r\n")
+            rounds.append(round((crossed(conn) - before) / (size * len(keys))))
+    tap.is_(rounds, [1, 1, 0], "a chunk crosses zones in its first two reads only")
+
+
+def figures_are_those_of_the_benchmark():
+    manual = "".join(map(read, glob.glob(pages.TOP + "/doc/*.md")))
+    plain, conditional = re.search(r"between zones .* 20 to 100 KB \| (\S+) \| (\S+) \|",
+                                   manual).groups()
+    page = " ".join(read("doc/loki.md").split())
+    tap.ok(conditional + " bytes crossed" in page and plain + " bytes would" in page,
+           "the page quotes the measured traffic between zones")
+
+
 def gomemcache_is_served():
     if not os.path.isdir(GO_PATH + "/src/github.com/bradfitz/gomemcache"):
         tap.skip("chunks", "missing: gomemcache")
@@ -122,4 +153,5 @@ def gomemcache_is_served():
 if __name__ == "__main__":
     program_exists()
     tap.run([chart_serves_the_addresses_of_the_page, arguments_of_lokis_chart_keep_the_chunks,
+             third_read_of_a_chunk_stays_in_its_zone, figures_are_those_of_the_benchmark,
              gomemcache_is_served])

@@ -18,7 +18,9 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import pages  # noqa: E402
 import tap  # noqa: E402
 from cluster import Cluster, free_row  # noqa: E402
+from machines import read, records, write  # noqa: E402
 from server import Server, program_exists, wait_until  # noqa: E402
+from warming import MEMCACHED  # noqa: E402
 
 MEMCACHED_CONF = """-d
 logfile /var/log/memcached.log
@@ -90,12 +92,31 @@ def migration(home):
         return
     port = free_row(2)
     convert, save, swap, load, swap_back = pages.blocks("doc/migrating.md", "console")[-5:]
-    read = "$ magpiectl -s 127.0.0.1:11211 get key3\nvalue3\n"
+    get = "$ magpiectl -s 127.0.0.1:11211 get key3\nvalue3\n"
     setup = SYSTEMCTL + """mkdir /etc/magpie; systemctl enable memcached
         for i in 1 2 3; do magpiectl -s 127.0.0.1:11211 set key$i value$i; done"""
     pathlib.Path(home, "memcached.conf").write_text(localize(MEMCACHED_CONF, home, port))
-    session = convert + save + swap + load + read + save + swap_back + load + read
+    session = convert + save + swap + load + get + save + swap_back + load + get
     pages.check(home, localize(session, home, port), localize(setup, home, port))
+
+
+def managed_service(home):
+    """Two memcached stand in for the nodes of a managed service."""
+    if not has("memcached"):
+        return
+    flush, count, copy = pages.blocks("doc/migrating.md", "console")[-8:-5]
+    first, second = records(b"first", 1000), records(b"second", 1000)
+    with Cluster(1) as c, Server("--gateway", "--join=" + c.seeds(None)) as gateway, \
+            Server(program=MEMCACHED) as one, Server(program=MEMCACHED) as two:
+        wait_until(lambda: gateway.once(b"set trial 0 0 0\r\n\r\n") == b"STORED\r\n")
+        write(one, first)
+        write(two, second)
+        ports = {"127.0.0.1:11211": gateway.port, "10.0.1.1:11211": one.port,
+                 "10.0.1.2:11211": two.port}
+        pages.check(home, pages.localized(flush + count + copy,
+                                          {old: "127.0.0.1:%d" % ports[old] for old in ports}))
+        tap.is_(read(gateway, [*first, *second, b"trial"]), {**first, **second, b"trial": None},
+                "the cluster has the items of both nodes, and none of the trial")
 
 
 def http(home):
@@ -123,7 +144,7 @@ def http(home):
 
 if __name__ == "__main__":
     program_exists()
-    for test in readme, install, migration, http:
+    for test in readme, install, migration, managed_service, http:
         with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder:
             tap.guarded(test, folder)
     tap.done()
