@@ -4,10 +4,12 @@
 Functions stand in for ssh and systemctl, so the test starts the servers itself. The machines share
 one network interface, so the function ssh tells install the address."""
 
+import contextlib
 import os
 import pathlib
 import re
 import shutil
+import signal
 import ssl
 import sys
 
@@ -16,10 +18,12 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import pages  # noqa: E402
 import tap  # noqa: E402
-from server import program_exists, wait_until  # noqa: E402
+from cluster import free_ports  # noqa: E402
+from server import Server, program_exists, wait_until  # noqa: E402
 from setups import NET, Site  # noqa: E402
 
-SETUP, CHANGES, REPLACEMENT = pages.blocks("doc/setup.md", "sh")
+SETUP, PLAIN, CHANGES, REPLACEMENT = pages.blocks("doc/setup.md", "sh")
+*EXAMPLE, ROTATION = pages.blocks("doc/security.md", "console")
 SHELL = """set -e -o pipefail
 unset MAGPIECTL_PROFILE XDG_CONFIG_HOME
 export HOME=$PWD PATH=$PWD:$PATH
@@ -55,8 +59,7 @@ def five_machines_are_set_up_and_changed():
         shop = gateway(site, "m11")
         tap.is_(gateway(site, "m12").get(b"k"), b"m12", "the gateways serve")
 
-        pages.check(site.top, pages.blocks("doc/security.md", "console")[0],
-                    SHELL + "exec 2> said\n")
+        pages.check(site.top, ROTATION, SHELL + "exec 2> said\n")
         tap.ok("init is now outdated" in (site.top / "said").read_text(), "the rotation warns")
         assert site.install("gateway-blog", "late")[0] == 0
         late = site.start("late")
@@ -123,8 +126,8 @@ def teams_change(site, shop, blog):
 
 
 def three_plain_machines_are_set_up():
-    """With the commands of doc/cluster.md."""
-    *setup, check = pages.blocks("doc/cluster.md", "sh")[0].splitlines(keepends=True)
+    """With the commands of the section "Without security"."""
+    *setup, check = PLAIN.splitlines(keepends=True)
     tap.is_(len(setup) + 1, 5, "five commands")
     with Site() as site:
         run(site, "".join(setup))
@@ -148,7 +151,48 @@ def files_serve_as_peer_certificates():
                 "the nodes accept each other")
 
 
+def example_of_security_prints_what_is_shown():
+    """One node with TLS, an operator and a tenant."""
+    own = {"11311": free_ports(1)[0]}
+    with Site() as site:
+        conf = pages.blocks("doc/security.md", "conf")[0]
+        (site.top / "node.conf").write_text(pages.localized(conf, own))
+        try:
+            pages.check(site.top, pages.localized("".join(EXAMPLE), own),
+                        "export MAGPIECTL_PROFILE=\n" +
+                        "export MAGPIE_USER=root\n" * (os.geteuid() == 0))
+            tap.ok(wait_until(lambda: not (site.top / "node.pid").exists()), "the node exits")
+        finally:
+            with contextlib.suppress(OSError):
+                os.kill(int((site.top / "node.pid").read_text()), signal.SIGKILL)
+
+
+def example_of_pools_sorts_the_keys_as_shown():
+    """The file and the table at the top of doc/pools.md."""
+    page = pathlib.Path(pages.TOP, "doc/pools.md").read_text()
+    rows = re.findall(r"^\| `(\S+)` \| `(\w+)` \|", page, re.M)
+    tap.is_(len(rows), 5, "all rows of the table are read")
+    with Site() as site:
+        (site.top / "pools").write_text(pages.blocks("doc/pools.md", "conf")[0])
+        with Server("-t", 1, f"--pools-file={site.top}/pools") as node:
+            for key, pool in rows:
+                said = site.ctl("-s", f"127.0.0.1:{node.port}", "explain", key)[1]
+                tap.ok(re.search(rf"pool\W+{pool}\b", said), key, said)
+
+
+def example_of_regions_connects_both_folders():
+    """t/scenarios/regions_init.py starts the nodes of such folders."""
+    with Site() as site:
+        run(site, pages.blocks("doc/regions.md", "sh")[0])
+        for own, other in ("eu", "us"), ("us", "eu"):
+            node = site.top / own / "node"
+            tap.ok(f"\nregions = {other}=cache.{other}." in (node / "magpie.conf").read_text() and
+                   "regions=writes" in (node / "pools").read_text(), f"{own} sends to {other}")
+
+
 if __name__ == "__main__":
     program_exists()
     tap.run([five_machines_are_set_up_and_changed, machine_is_replaced_without_an_edit,
-             three_plain_machines_are_set_up, files_serve_as_peer_certificates])
+             three_plain_machines_are_set_up, files_serve_as_peer_certificates,
+             example_of_security_prints_what_is_shown, example_of_pools_sorts_the_keys_as_shown,
+             example_of_regions_connects_both_folders])

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Exceeds those limits of doc/security.md that take thousands of connections or much memory."""
+"""Exceeds those limits of doc/limits.md that take thousands of connections or much memory."""
 
 import contextlib
 import os

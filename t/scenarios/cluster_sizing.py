@@ -27,9 +27,9 @@ PAGE = pathlib.Path(pages.TOP, "doc", "sizing.md").read_text()
 GIB = 1 << 30
 MILLIONS, KEY, VALUE = (int(number.replace(",", "")) for number in re.search(
     r"hold (\d+) million items with keys of (\d+) bytes and values of (\S+) bytes", PAGE).groups())
-COLUMNS = ("ratio", "copies", "spare", "nodes", "limit", "machine")
+COLUMNS = ("nodes", "limit", "machine", "ratio", "copies", "spare")
 ROWS = [dict(zip(COLUMNS, map(float, row))) for row in re.findall(
-    r"^\| [^|]+ \| (\S+) \| (\S+) \| (\d) \| (\d) \| \*\*(\d+)g\*\* \| (\d+) GiB \|$", PAGE, re.M)]
+    r"^\| [^|]+ \| (\d) \| \*\*(\d+)g\*\* \| (\d+) GiB \| (\S+) \| (\S+) \| (\d) \|$", PAGE, re.M)]
 SCALED_COUNT = MILLIONS * 10**6 // 1024
 TRIAL_BYTES = int(re.search(r"= (\d+) bytes together", PAGE)[1])
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Takes `magpiectl init` to the limits of doc/pools.md and doc/security.md."""
+"""Takes `magpiectl init` to the limits of pools and logins in doc/limits.md."""
 
 import os
 import sys

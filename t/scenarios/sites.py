@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Two sites and a witness, as doc/cluster.md tells it. Arguments name the scenarios to run."""
+"""Two sites and a witness, as doc/setup.md tells it. Arguments name the scenarios to run."""
 
 import contextlib
 import os

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Exceeds the resource limits in the table "Limits" of doc/security.md."""
+"""Exceeds the resource limits in "Resource limits for clients" of doc/limits.md."""
 
 import http.client
 import os
