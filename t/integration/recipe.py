@@ -63,7 +63,7 @@ def five_machines_are_set_up_and_changed():
         tap.ok("init is now outdated" in (site.top / "said").read_text(), "the rotation warns")
         assert site.install("gateway-blog", "late")[0] == 0
         late = site.start("late")
-        tap.ok(wait_until(lambda: b"missed rotation" in late.once(b"set k 0 0 1\r\nx\r\n")),
+        tap.ok(wait_until(lambda: b"missed a key rotation" in late.once(b"set k 0 0 1\r\nx\r\n")),
                "a gateway from the outdated folder names the cause")
         shutil.copy(site.top / "m1/var/lib/magpie/.cluster.keys", site.cache / "node/cluster.keys")
         run(site, CHANGES + SETUP.split("\n", 2)[2].replace(" --start", ""))
