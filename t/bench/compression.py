@@ -3,7 +3,7 @@
 kept     Writes distinct keys until the cache stops growing, then reads them back and compares.
 cluster  The same with two nodes of half the memory each, which keep two copies of each key.
 trace    Replays gets with Zipf popularity and stores each miss. The last 30 % count.
-cost     After that trace: lone gets of the keys that hit, and pipelined sets of new keys.
+cost     After that trace: unpipelined gets of the keys that hit, and pipelined sets of new keys.
 
 `make bench-compression BENCH_ARGS=...` passes the options.
 """
@@ -262,7 +262,7 @@ def replay(args, trace, conns):
 
 
 def get_cost(args, trace, node, keys):
-    """CPU in us of lone gets, at GETS_RATE, of the keys that the server holds."""
+    """CPU in us of unpipelined gets, at GETS_RATE, of the keys that the server holds."""
     hits = []
     with node.conn() as conn:
         for at in range(0, len(keys), BATCH):  # u: this is no access
@@ -276,7 +276,7 @@ def get_cost(args, trace, node, keys):
         harness.load(args.settings, node.port, "--trace", file.name, "--trace-speed", "1",
                      "--connections", "8")
     used = harness.cpu_seconds([node.pid]) - before
-    return {"lone get that hits": used * 1e6 / len(hits)}
+    return {"unpipelined get that hits": used * 1e6 / len(hits)}
 
 
 def background_seconds(node):

@@ -116,7 +116,7 @@ def instructions(depth: int, run: harness.Settings) -> Row:
 def tables(run: harness.Settings) -> page.Tables:
     """The table of savings and costs."""
     between = "bytes between zones per byte read, "
-    busiest = "bytes of the busiest node by the mean, "
+    busiest = "busiest node's ratio to the mean, "
     cases: dict[str, Callable[[harness.Settings], Row]] = {
         between + "values of 300 to 700 bytes": functools.partial(zones, 300, 700, 3000),
         between + "1.2 to 2.8 KB": functools.partial(zones, 1200, 2800, 3000),

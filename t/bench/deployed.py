@@ -207,7 +207,7 @@ LATENCY = {"p50, µs: Magpie / memcached":
            lambda rounds: " / ".join(median(rounds, "p50", side) for side in (OURS, BASE))}
 TABLES = {
     "deployed": (GATEWAY, {**CPU, "the nodes alone": ratio(BASE, "stores"),
-                           "ratio to its proxy": ratio(PROXY),
+                           "ratio to memcached's proxy": ratio(PROXY),
                            "ratio to memcached with TLS": ratio(TLS), **LATENCY}),
     "deployed direct": (DIRECT, CPU),
     "deployed single": (SINGLE, CPU),

@@ -329,7 +329,7 @@ class Case(NamedTuple):
 
 CASES = {
     "death": Case(death, {"hits that survive `kill -9` of a node": surviving,
-                          "misses before and after it": change}),
+                          "misses before and after the kill": change}),
     "sessions": Case(sessions, {"the dead node's sessions that are lost, at level `all`": lost},
                      {"write_levels": "session:=all"}),
     "restart": Case(restart, {"misses before and after a rolling restart": change}),
@@ -337,7 +337,7 @@ CASES = {
     "memory_file": Case(restart, {"the same with `-e`": change}, {"memory_file": "{}/%d"}),
     "pause": Case(absence, {"misses before and after a pause of 10 s": change}),
     "cut": Case(absence, {"misses before and after a cut of 10 s": change}),
-    "drain": Case(drain, {"misses of two settled nodes, and just after a drain to two": change}),
+    "drain": Case(drain, {"misses long after, and just after, a drain to two nodes": change}),
 }
 # The page has these. BENCH_ONLY selects among all.
 SHOWN = [*(("death", variant) for variant in VARIANTS),

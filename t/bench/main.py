@@ -1,4 +1,4 @@
-"""Runs comparisons, prints their tables and writes them into doc/performance.md, with its plots.
+"""Runs comparisons, prints their tables and writes them into doc/benchmarks.md.
 
 usage: main.py [--short] COMPARISON... | all
 
@@ -7,7 +7,9 @@ the slow rows. Variables of the environment:
 
     BENCH_ONLY     selects the rows that contain it; the page is then left alone
     BENCH_ROUNDS   rounds on each server      BENCH_SECONDS  of a round
-    BENCH_PAGE     the page; empty: none      BENCH_DIR      a folder on a disk, for persist, flash and large
+    BENCH_DIR      a folder on a disk, for persist, flash and large
+    BENCH_PAGE     the page; empty: none
+    BENCH_OVERVIEW the summary of the page, which is derived from it with the plots; empty: none
     BENCH_TRACES   a folder of recorded traces; see hits.py
     BENCH_ARGS     options of compression.py; the page is then left alone
     BENCH_PEERS    command lines of other servers, separated by ";", with {port} for their port,
@@ -80,7 +82,7 @@ def alone(_: Settings) -> str:
 
 
 def beside_memcached(settings: Settings) -> str:
-    return " beside " + version(settings.theirs)
+    return " against " + version(settings.theirs)
 
 
 def beside_proxy(settings: Settings) -> str:
@@ -94,7 +96,7 @@ def valkey_version(settings: Settings) -> str:
 
 
 def beside_valkey(settings: Settings) -> str:
-    return " beside " + valkey_version(settings)
+    return " against " + valkey_version(settings)
 
 
 def beside_both(settings: Settings) -> str:
@@ -209,7 +211,8 @@ def run(name: str, is_short: bool) -> bool:
         print("\nnot written to %s, because a whole table was skipped" % path, flush=True)
     elif path and tables:
         page.write(path, {table: tables[table] for table in markers(name)})
-        overview.write(Path(path))
+        if summary := os.environ.get("BENCH_OVERVIEW"):
+            overview.write(Path(path), Path(summary))
         print("\nwritten to %s" % path, flush=True)
     return bool(tables)
 

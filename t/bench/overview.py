@@ -1,11 +1,13 @@
-"""Derives the plots and tables on the first screen of doc/performance.md from those below it.
+"""Derives the tables of doc/performance.md, and all plots, from the tables of doc/benchmarks.md.
 
-The plots are files beside the page, and have its name: performance-cpu.svg.
+The plots are files in the folder of the overview, and have its name: performance-cpu.svg.
 """
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
+from typing import NamedTuple
 
 import page
 import plot
@@ -14,11 +16,11 @@ import plot
 # start of a row, and the columns with its ratios.
 PLOTS = {
     "cpu": ("One server's CPU for a key (less is better)", "speed", [
-        ("lone get", "speed", "lone get, 50", (2, 3)),
-        ("lone set", "speed", "lone set, 50", (2, 3)),
+        ("unpipelined get", "speed", "unpipelined get, 50", (2, 3)),
+        ("unpipelined set", "speed", "unpipelined set, 50", (2, 3)),
         ("pipelined get", "speed", "get, depth 32", (2, 3)),
         ("pipelined set", "speed", "set, depth 32", (2, 3)),
-        ("lone get of 512 KiB", "speed", "lone get of 512", (2, 3))]),
+        ("get of 512 KiB", "speed", "unpipelined get of 512", (2, 3))]),
     "items": ("Magpie's items in equal memory (more is better)", "memory", [
         ("32 bytes, uncompressed", "memory", "keys of 20, values of 32", (2, 3)),
         ("1 KiB, uncompressed", "memory", "keys of 20, values of 1024", (2, 3)),
@@ -28,70 +30,149 @@ PLOTS = {
         ("cluster: JSON, 2 copies", "compression", "JSON, two copies", (3,))]),
 }
 
-# Each row's label, section, table, setup and column. The loads are the columns of the overview.
-COSTS = [
-    ("a gateway and its cluster", "what-does-a-cluster-cost", "deployed", "encrypted", 2),
-    ("the nodes alone", "what-does-a-cluster-cost", "deployed", "encrypted", 3),
-    ("the nodes alone, behind 30 gateways", "what-does-a-cluster-cost", "deployed",
-     "encrypted, 30 gateways", 3),
-    ("no gateway: the clients hash", "and-without-the-hop", "deployed direct",
-     "ketama, encrypted", 2),
-]
-LOADS = ("light get", "get", "set")
 
-# Each row's label and section, and then as above, with the columns of Magpie and memcached.
-SHARES = [
-    ("hits when some keys are popular", "what-hit-ratio-does-it-reach",
-     "hits", "some keys", (1, 2)),
-    ("hits that survive the death of one of three full nodes", "what-does-a-full-cluster-lose",
-     "full", "hits that survive", (2, 3)),
-    ("that node's sessions that are lost, at level `all`", "what-does-a-full-cluster-lose",
-     "full", "the dead node's sessions", (2, 3)),
-    ("values kept over a restart, with flash", "is-flash-better-than-extstore",
-     "flash", "kept after a stop", (1, 2)),
-]
+class Cost(NamedTuple):
+    """A row of ratios. Its cells come from the rows "SETUP: LOAD" of a table of deployed.py."""
+
+    label: str
+    table: str
+    setup: str
+    column: str = "ratio to memcached"
+
+
+class Costs(NamedTuple):
+    """A table of the overview."""
+
+    title: str
+    loads: dict[str, str]  # the heading of each load's column
+    rows: list[Cost]
+
+
+GETS = {"light get": "get, light load", "get": "get, full load"}
+LOADS = {**GETS, "set": "set, full load"}
+# The hashing clients cannot saturate the servers.
+UNTHROTTLED = {**GETS, "get": "get, unthrottled", "set": "set, unthrottled"}
+DIRECT = "CPU, as a ratio to a direct memcached"
+PROXY, NODES = "ratio to memcached's proxy", "the nodes alone"
+
+COSTS = {
+    "overview proxies": Costs("CPU, as a ratio to the other proxy", LOADS, [
+        Cost("gateway, compared with memcached's proxy", "deployed", "plain", PROXY),
+        Cost("encrypted gateway, compared with memcached's proxy", "deployed", "encrypted", PROXY),
+    ]),
+    "overview hop": Costs(DIRECT, LOADS, [
+        Cost("gateway", "deployed", "plain"),
+        Cost("encrypted gateway", "deployed", "encrypted"),
+    ]),
+    "overview gateways": Costs(DIRECT, GETS, [
+        Cost("30 gateways and their nodes", "deployed", "plain, 30 gateways"),
+        Cost("30 encrypted gateways and their nodes", "deployed", "encrypted, 30 gateways"),
+        Cost("nodes alone, behind 30 encrypted gateways", "deployed", "encrypted, 30 gateways",
+             NODES),
+        Cost("nodes alone, behind one encrypted gateway", "deployed", "encrypted", NODES),
+    ]),
+    "overview hashing": Costs("CPU, as a ratio to sharded memcached", UNTHROTTLED, [
+        Cost("cluster", "deployed direct", "ketama, plain"),
+        Cost("encrypted cluster", "deployed direct", "ketama, encrypted"),
+    ]),
+    "overview single": Costs("CPU, as a ratio to memcached", GETS, [
+        Cost("one node with io_uring", "deployed single", "with io_uring"),
+        Cost("one node without io_uring", "deployed single", "without io_uring"),
+    ]),
+}
+
+
+def cells(text: str, table: str, start: str, columns: tuple[int, ...]) -> list[str]:
+    """Returns these cells of a row, or nothing if a short run has left the row out."""
+    row = next((row for row in page.cells(text, table) if row and row[0].startswith(start)), None)
+    return [row[column] for column in columns] if row else []
 
 
 def figures(text: str, table: str, start: str, columns: tuple[int, ...]) -> list[float]:
-    """Returns the first number of these cells, or nothing if a short run has left the row out."""
-    row = next((row for row in page.cells(text, table) if row[0].startswith(start)), None)
-    return [float(row[column].split()[0]) for column in columns] if row else []
+    """Returns the first number of each of these cells."""
+    return [float(cell.split()[0]) for cell in cells(text, table, start, columns)]
 
 
-def costs(text: str) -> list[str]:
-    """Returns the table with the CPU of the recommended setup."""
-    rows = [["[%s](#%s)" % (label, section),
-             *("%.1f" % found[0] if (found := figures(text, table, setup + ": " + load, (column,)))
-               else "-" for load in LOADS)] for label, section, table, setup, column in COSTS]
-    return page.table(["CPU, as a ratio to a plain memcached", "get at light load", "get, busy",
-                       "set, busy"], rows)
+def hits_kept(text: str, table: str, start: str, columns: tuple[int, ...]) -> list[float]:
+    """Returns the later hit ratio in per cent of the earlier, for cells with two miss ratios."""
+    misses = [map(float, re.findall(r"[\d.]+", cell))
+              for cell in cells(text, table, start, columns)]
+    return [100 * (100 - after) / (100 - before) for before, after in misses]
 
 
-def overload_files(path: Path, text: str) -> dict[Path, str]:
-    """Returns a plot for each kind of clients in the table on overload."""
+# Each row's label and section, what reads its figures, and then as for a bar, with the columns of
+# Magpie and memcached.
+GAINS = [
+    ("hits kept in the first reads after a server dies", "what-does-a-full-cluster-lose",
+     hits_kept, "full", "misses before and after the kill", (2, 3)),
+    ("hits kept at the instant when the server dies", "what-does-a-full-cluster-lose",
+     figures, "full", "hits that survive", (2, 3)),
+    ("the dead server's sessions that are lost, at write level `all`",
+     "what-does-a-full-cluster-lose", figures, "full", "the dead node's sessions", (2, 3)),
+    ("hit ratio of one server when some keys are popular", "what-hit-ratio-does-it-reach",
+     figures, "hits", "some keys", (1, 2)),
+    ("values that one server with flash keeps over a clean restart",
+     "is-flash-better-than-extstore", figures, "flash", "kept after a stop", (1, 2)),
+]
+
+
+def ratio(text: str, cost: Cost, load: str) -> str:
+    """Returns a cell of the overview, which is "-" if the benchmark has not measured it."""
+    head, *rows = page.cells(text, cost.table)
+    row = next((row for row in rows if row[0] == "%s: %s" % (cost.setup, load)), [])
+    cell = dict(zip(head, row)).get(cost.column, "-")
+    return cell if cell == "-" else "%.1f" % float(cell.split()[0])
+
+
+def costs(text: str, table: Costs) -> list[str]:
+    """Returns a table of the overview, without the rows that have no figure."""
+    rows = [[cost.label, *(ratio(text, cost, load) for load in table.loads)] for cost in table.rows]
+    return page.table([table.title, *table.loads.values()],
+                      [row for row in rows if set(row[1:]) != {"-"}])
+
+
+def gains(text: str, page_name: str) -> list[str]:
+    """Returns the table of what Magpie does better. Each row links to its method."""
+    return page.table(["", "Magpie", "memcached"], [
+        ["[%s](%s#%s)" % (label, page_name, section), *("%.0f %%" % share for share in found)]
+        for label, section, read, *where in GAINS if (found := read(text, *where))])
+
+
+def overload_points(text: str, kind: str) -> dict[str, list[plot.Point]]:
+    """Returns the requests a second that each setup was offered, and that it served in time.
+
+    The table has both as shares of each row's own capacity, which cannot be compared.
+    """
     head, _, *rows = page.cells(text, "overload")
     loads = [float(cell.split()[-1]) for cell in head[2:-1]]
-    return {path.with_name("%s-%s.svg" % (path.stem, kind)): plot.lines(
-        "Served in time, by load offered: " + kind, loads,
-        {row[0].partition(": ")[2]: [float(cell) for cell in row[2:-1]]
-         for row in rows if row[0].startswith(kind)}) for kind in ("pipelines", "plain")}
+    points = {}
+    for label, capacity_cell, *shares in rows:
+        if label.startswith(kind):
+            capacity = float(capacity_cell.replace(",", ""))
+            points[label.partition(": ")[2]] = [(load * capacity, float(share) * capacity)
+                                                for load, share in zip(loads, shares)]
+    return points
 
 
-def files(path: Path) -> dict[Path, str]:
-    """Returns what the page and its plots should contain."""
-    text, result, links = path.read_text(), {}, []
+def files(source: Path, path: Path) -> dict[Path, str]:
+    """Returns what the overview at path and the plots should contain. source has the tables."""
+    def picture(name: str) -> Path:
+        return path.with_name("%s-%s.svg" % (path.stem, name))
+
+    text, result, links = source.read_text(), {}, []
     for name, (title, table, bars) in PLOTS.items():
         peers = [head.split()[-1] for head in page.cells(text, table)[0][2:4]]
         rows = {bar[0]: found for bar in bars if (found := figures(text, *bar[1:]))}
-        picture = path.with_name("%s-%s.svg" % (path.stem, name))
-        result[picture] = plot.bars(title, peers, rows)
-        links.append("![%s](%s)" % (title, picture.name))
-    shares = [["[%s](#%s)" % row[:2], *("%.0f %%" % share for share in found)]
-              for row in SHARES if (found := figures(text, *row[2:]))]
-    lines = [*costs(text), "", *links, "", *page.table(["", "Magpie", "memcached"], shares)]
-    return {**result, **overload_files(path, text), path: page.replaced(text, "overview", lines)}
+        result[picture(name)] = plot.bars(title, peers, rows)
+        links.append("![%s](%s)" % (title, picture(name).name))
+    for kind in ("pipelines", "plain"):
+        result[picture(kind)] = plot.lines("Requests a second served in time: " + kind,
+                                           "requests a second offered", overload_points(text, kind))
+    tables = {name: costs(text, table) for name, table in COSTS.items()}
+    tables.update({"overview plots": links, "overview gains": gains(text, source.name)})
+    return {**result, path: page.updated(path, tables)}
 
 
-def write(path: Path) -> None:
-    for file, text in files(path).items():
+def write(source: Path, path: Path) -> None:
+    for file, text in files(source, path).items():
         file.write_text(text)

@@ -20,7 +20,7 @@ SMALL = "--keys 100000 --value-size 32 --gets 0 "
 LONE = "--connections 50"
 DEEP = "--connections 50 --depth 32"
 
-LOADS = [Load("lone sets", SMALL + LONE), Load("sets, depth 32", SMALL + DEEP)]
+LOADS = [Load("unpipelined sets", SMALL + LONE), Load("sets, depth 32", SMALL + DEEP)]
 
 # magpied's fsync, and Valkey's setting for the same.
 SYNCS = {"interval=1000": "everysec", "always": "always"}

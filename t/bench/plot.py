@@ -1,7 +1,8 @@
-"""Draws ratios as horizontal bars, and shares as lines, in SVG."""
+"""Draws ratios as horizontal bars, and rates as lines, in SVG."""
 
 from __future__ import annotations
 
+import math
 from html import escape
 from typing import Sequence
 
@@ -9,6 +10,8 @@ WIDTH, HEIGHT = 410, 290
 LEFT, RIGHT, TOP, BOTTOM = 160, 370, 62, 268  # of the bars' area
 BAR = 11
 COLORS = ("#1f68c9", "#c2570c")  # of the first and the second peer
+
+Point = tuple[float, float]
 
 
 def text(x: float, y: float, words: str, style: str = "") -> str:
@@ -49,23 +52,35 @@ def bars(title: str, peers: Sequence[str], rows: dict[str, list[float]]) -> str:
     return picture(parts)
 
 
-def lines(title: str, loads: Sequence[float], rows: dict[str, list[float]]) -> str:
-    """Returns a picture of what each row serves at these loads. Both are shares of a capacity."""
-    left, right = 40, WIDTH - 20
+def ticks(most: float) -> range:
+    """Returns at most six round numbers for an axis, from 0 to at least most."""
+    power = 10 ** int(math.log10(max(1, most / 5)))
+    step = next(factor * power for factor in (1, 2, 4, 5, 10) if 5 * factor * power >= most)
+    return range(0, math.ceil(max(1, most)) + step, step)
+
+
+def lines(title: str, x_title: str, rows: dict[str, list[Point]]) -> str:
+    """Returns a picture with a line for each row. All lines have the same scale."""
+    left, right, top, bottom = 50, WIDTH - 30, TOP + 14, BOTTOM - 16
     colors = ("#1a7f37", *COLORS, "#8250df")
-    most = max([1.0, *(share for shares in rows.values() for share in shares)])
-    xs = [left + (right - left) * load / max(loads) for load in loads]
+    xs, ys = (ticks(max((point[axis] for row in rows.values() for point in row), default=0))
+              for axis in (0, 1))
+
+    def place(x: float, y: float) -> Point:
+        return left + (right - left) * x / xs[-1], bottom - (bottom - top) * y / ys[-1]
+
     parts = [box(0, 0, WIDTH, HEIGHT, "white"),
-             text(10, 22, title, 'font-size="14" font-weight="bold"')]
-    for share in (0, 0.5, 1):
-        y = BOTTOM - (BOTTOM - TOP - 10) * share / most
-        parts += [box(left, y, right - left, 1, "#ccc"), text(10, y + 4, "%g" % share)]
-    parts += [text(x, BOTTOM + 16, "%gx" % load, 'text-anchor="middle"')
-              for x, load in zip(xs, loads)]
-    for index, (name, shares) in enumerate(rows.items()):
+             text(10, 22, title, 'font-size="14" font-weight="bold"'),
+             text((left + right) / 2, HEIGHT - 6, x_title, 'text-anchor="middle"')]
+    for tick in ys:
+        y = place(0, tick)[1]
+        parts += [box(left, y, right - left, 1, "#ccc"),
+                  text(left - 6, y + 4, format(tick, ","), 'text-anchor="end"')]
+    parts += [text(place(tick, 0)[0], bottom + 16, format(tick, ","), 'text-anchor="middle"')
+              for tick in xs]
+    for index, (name, row) in enumerate(rows.items()):
         x, y = 10 + 160 * (index % 2), 32 + 16 * (index // 2)
-        points = " ".join("%.0f,%.0f" % (at, BOTTOM - (BOTTOM - TOP - 10) * share / most)
-                          for at, share in zip(xs, shares))
+        points = " ".join("%.0f,%.0f" % place(*point) for point in row)
         parts += [box(x, y, BAR, BAR, colors[index]), text(x + 16, y + 10, name),
                   '<polyline points="%s" fill="none" stroke="%s" stroke-width="2"/>' % (
                       points, colors[index])]

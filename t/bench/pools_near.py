@@ -30,7 +30,7 @@ ROUND_TRIP_USEC = 500
 
 STEADY = "--rate 6667 --poisson --connections 8"
 LOADS = {"20,000 gets a second": STEADY,
-         "full load, lone get": "--connections 17",
+         "full load, unpipelined get": "--connections 17",
          "full load, depth 32": "--connections 4 --depth 32"}
 FAR = {"round trip of 0.5 ms, 20,000 a second": STEADY,
        "round trip of 0.5 ms, 6,000 a second": STEADY.replace("6667", "2000")}
@@ -38,7 +38,7 @@ COLUMNS = {"gets a second: Magpie / memcached": medians("asked"),
            "answered by the gateway, %": medians("near", 0),
            "memcached's CPU, µs a key": medians("cpu", 1), "Magpie's ratio": ratio("cpu"),
            "memcached's mean latency, µs": medians("mean", 1),
-           "Magpie's ratio to it": ratio("mean")}
+           "Magpie's latency ratio": ratio("mean")}
 
 
 class Side(NamedTuple):

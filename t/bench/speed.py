@@ -27,9 +27,9 @@ MULTIGET = Load("multiget of 100 keys", "--gets 100 --connections 4 --multi 100"
 # A deep pipeline, or a multiget, keeps a server busy with few connections.
 GROUPS = [
     Group(1024, SMALL, [
-        Load("lone get, 50 connections", "--gets 100"),
-        Load("lone set, 50 connections", "--gets 0"),
-        Load("lone get, 20,000 a second", "--gets 100 --rate 20000"),
+        Load("unpipelined get, 50 connections", "--gets 100"),
+        Load("unpipelined set, 50 connections", "--gets 0"),
+        Load("unpipelined get, 20,000 a second", "--gets 100 --rate 20000"),
         Load("get, depth 32", "--gets 100 --connections 4 --depth 32"),
         Load("set, depth 32", "--gets 0 --connections 4 --depth 32"),
     ]),
@@ -38,12 +38,12 @@ GROUPS = [
         Load("10 million keys, 10 % sets, depth 32", "--gets 90 --zipf 0.99 --depth 32"),
     ]),
     Group(1024, "--keys 20000 --value-size 4096", [
-        Load("lone get of 4 KiB", "--gets 100"),
-        Load("lone set of 4 KiB", "--gets 0"),
+        Load("unpipelined get of 4 KiB", "--gets 100"),
+        Load("unpipelined set of 4 KiB", "--gets 0"),
     ]),
     Group(1024, "--keys 200 --value-size 524288 --connections 8", [
-        Load("lone get of 512 KiB", "--gets 100"),
-        Load("lone set of 512 KiB", "--gets 0"),
+        Load("unpipelined get of 512 KiB", "--gets 100"),
+        Load("unpipelined set of 512 KiB", "--gets 0"),
     ]),
 ]
 

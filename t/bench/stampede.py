@@ -237,5 +237,5 @@ def tables(settings: Settings) -> page.Tables:
         rounds = harness.in_turns(settings, "stampede", sides, measure) if sides else []
     return {"stampede": page.table(
         ["server", "computations for an expiry", "for a delete", "peak of queries after a flush",
-         "ratio to one for each key", "request that meets the miss: median, ms", "p99, ms"],
+         "ratio to one for each key", "affected request: median, ms", "p99, ms"],
         [[side.name, *row(rounds, index)] for index, side in enumerate(sides)])}

@@ -20,7 +20,8 @@ import page  # noqa: E402
 import tap  # noqa: E402
 from server import PROGRAM, program_exists  # noqa: E402
 
-PAGE = Path(TOP, "doc", "performance.md").read_text()
+BENCHMARKS, OVERVIEW = Path(TOP, "doc", "benchmarks.md"), Path(TOP, "doc", "performance.md")
+PAGE = BENCHMARKS.read_text()
 HAS_PEERS = shutil.which("memcached") and shutil.which("redis-server")
 
 
@@ -74,7 +75,7 @@ def python(*words, **variables):
 def bench(*words, text=PAGE, **variables):
     """Runs the driver on a page with that text.  Returns the exit code, the output and the page."""
     with tempfile.TemporaryDirectory() as folder:
-        path = Path(folder, "performance.md")
+        path = Path(folder, "benchmarks.md")
         path.write_text(text)
         return (*python(os.path.join(TOP, "t", "bench", "main.py"), "--short", *words,
                         BENCH_PAGE=str(path), **variables), path.read_text())
@@ -84,27 +85,49 @@ def each_marker_has_one_comparison():
     listed = python("-c", "import main; print(*(marker for name in main.COMPARISONS "
                     "for marker in main.markers(name)), sep='\\n')",
                     PYTHONPATH=os.path.join(TOP, "t", "bench"))[1]
-    tap.is_(sorted([*listed.splitlines(), "overview"]),
-            sorted(re.findall(r"<!-- bench: (.*) -->", PAGE)),
+    tap.is_(sorted(listed.splitlines()), sorted(re.findall(r"<!-- bench: (.*) -->", PAGE)),
             "the comparisons write every table of the page, and no other")
 
 
-def first_screen_shows_the_figures_of_the_tables():
-    for file, text in overview.files(Path(TOP, "doc", "performance.md")).items():
-        tap.ok(file.read_text() == text, file.name + " is up to date")
-    rows = [*overview.SHARES, *(bar for _, _, bars in overview.PLOTS.values() for bar in bars)]
-    tap.is_([row for row in rows if not overview.figures(PAGE, *row[-3:])], [], "all rows exist")
-    tap.ok("| - |" not in overview.costs(PAGE)[2], "so do those of the recommended setup")
+def derived(name, head, *rows):
+    """Returns the overview, as page.md, and its plots for benchmarks that have this table."""
     with tempfile.TemporaryDirectory() as folder:
-        path = Path(folder, "page.md")
-        path.write_text(page.replaced(PAGE, "speed", page.table(
-            ["load", "CPU", "ratio to memcached", "ratio to Redis"],
-            [["get, depth 32", "1", "10.00 (9.00 to 11.00)", "5.00 (4.00 to 6.00)"]])))
-        overview.write(path)
-        picture = Path(folder, "page-cpu.svg").read_text()
-    widths = re.findall(r'width="(\d+)".*\n<text.*>(?:10|5)\.00<', picture)
+        source, path = Path(folder, "benchmarks.md"), Path(folder, "page.md")
+        source.write_text(page.replaced(PAGE, name, page.table(head, rows)))
+        shutil.copy(OVERVIEW, path)
+        overview.write(source, path)
+        return {file.name: file.read_text() for file in Path(folder).iterdir()}
+
+
+def overview_shows_the_figures_of_the_tables():
+    for file, text in overview.files(BENCHMARKS, OVERVIEW).items():
+        tap.ok(file.read_text() == text, file.name + " is up to date")
+    rows = [*overview.GAINS, *(bar for _, _, bars in overview.PLOTS.values() for bar in bars)]
+    tap.is_([row for row in rows if not overview.figures(PAGE, *row[-3:])], [], "all rows exist")
+    tap.is_([(cost.label, load) for table in overview.COSTS.values() for cost in table.rows
+             for load in overview.GETS if overview.ratio(PAGE, cost, load) == "-"], [],
+            "so do those of each way to connect")
+    picture = derived("speed", ["load", "CPU", "ratio to memcached", "ratio to Redis"],
+                      ["get, depth 32", "1", "10.00 (9.00 to 11.00)", "5.00 (4.00 to 6.00)"])
+    widths = re.findall(r'width="(\d+)".*\n<text.*>(?:10|5)\.00<', picture["page-cpu.svg"])
     tap.is_(int(widths[0]), 2 * int(widths[1]), "bars are as long as their ratios")
-    tap.ok("ratio to Redis" in picture, "the legend names the peer that ran")
+    tap.ok("ratio to Redis" in picture["page-cpu.svg"], "the legend names the peer that ran")
+
+
+def overload_plot_has_one_scale_for_all_servers():
+    picture = derived("overload", ["", "capacity", "served at 1", "back at 0.7"],
+                      ["plain: small", "500", "1.00", "0.70"],
+                      ["plain: large", "2,000", "0.50", "0.70"],
+                      ["plain: dead", "1,000", "0.00", "0.00"])["page-plain.svg"]
+    small, large, dead = (int(y) for y in re.findall(r'points="\d+,(\d+)"', picture))
+    tap.ok(dead > small and abs((dead - large) - 2 * (dead - small)) <= 1,
+           "1,000 requests are drawn twice as high as 500", picture)
+
+
+def hits_kept_follow_from_the_miss_ratios():
+    text = derived("full", ["", "values", "Magpie", "memcached"],
+                   ["misses before and after the kill", "", "20.0 to 40.0 %", "50.0 to 75.0 %"])
+    tap.ok(") | 75 % | 50 % |" in text["page.md"], "60 of 80 hits, and 25 of 50", text["page.md"])
 
 
 def readme_repeats_the_figures_of_the_tables():
@@ -117,9 +140,10 @@ def readme_repeats_the_figures_of_the_tables():
             ("%.1f of memcached's CPU", "speed", "get, depth 32", (2,)),
             ("%.1f times the CPU", "deployed", "encrypted: light get", (2,)),
             ("%.1f times at full load", "deployed", "encrypted: get", (2,)),
-            ("%.1f times that of sharded memcached", "deployed direct", "ketama, encrypted: light get", (2,)),
-            ("a lone get %.1f", "speed", "lone get, 50", (2,))):
-        words = claim % tuple(overview.figures(PAGE, *cells))
+            ("%.1f times that of sharded memcached", "deployed direct",
+             "ketama, encrypted: light get", (2,)),
+            ("a lone get %.1f", "speed", "unpipelined get, 50", (2,))):
+        words = claim % tuple(overview.figures(PAGE + OVERVIEW.read_text(), *cells))
         tap.ok(words in readme, "the README says: " + words)
 
 
@@ -176,6 +200,14 @@ def other_magpied_leaves_the_page():
     tap.ok(code == 0 and "| idle gateway" in out and text == PAGE, "it is only printed", out)
 
 
+def run_renews_the_overview():
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, "performance.md")
+        path.write_text(page.replaced(OVERVIEW.read_text(), "overview hop", ["outdated"]))
+        code, out, _ = bench("gateway", BENCH_OVERVIEW=str(path))
+        tap.ok(code == 0 and path.read_text() == OVERVIEW.read_text(), "it is derived again", out)
+
+
 def failed_comparison_does_not_stop_the_next():
     def others(text):
         return page.replaced(page.replaced(text, "gateway", []), "gateway circumstances", [])
@@ -203,7 +235,9 @@ def bad_input_is_refused_before_the_run():
 if __name__ == "__main__":
     program_exists()
     tap.run((markers, each_marker_has_one_comparison, sides_take_turns,
-             first_screen_shows_the_figures_of_the_tables, readme_repeats_the_figures_of_the_tables,
+             overview_shows_the_figures_of_the_tables, overload_plot_has_one_scale_for_all_servers,
+             hits_kept_follow_from_the_miss_ratios, readme_repeats_the_figures_of_the_tables,
              word_selects_rows_and_leaves_the_page, peers_get_a_column_each,
              missing_peer_is_skipped_with_a_message, other_magpied_leaves_the_page,
+             run_renews_the_overview,
              failed_comparison_does_not_stop_the_next, bad_input_is_refused_before_the_run))

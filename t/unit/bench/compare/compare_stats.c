@@ -1,4 +1,4 @@
-/* Medians and ratios: what every table of doc/performance.md rests on. */
+/* Medians and ratios: what every table of doc/benchmarks.md rests on. */
 #include "bench/compare/compare_stats.h"
 
 #include <criterion/criterion.h>
