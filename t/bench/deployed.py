@@ -18,12 +18,14 @@ import harness
 import page
 import setups
 from harness import Figures, Settings
-from setups import Side, gated, hashed, memcached, proxied, single
+from setups import Side, any_node, bare, gated, hashed, memcached, proxied, single, twemproxy
+from three import NODES
 
 Start = Callable[[Settings, contextlib.ExitStack], Side]
 Rounds = list[dict[str, Figures]]  # for each round, the figures of each side that runs
 
-OURS, BASE, PROXY, TLS = "Magpie", "memcached", "memcached's proxy", "memcached with TLS"
+OURS, BASE, TLS = "the measured side", "memcached", "memcached with TLS"
+PROXY, TWEMPROXY, BARE = "memcached's proxy", "twemproxy", "the bare proxy"
 CROWD = 30  # gateways
 HANDSHAKES = 100  # in a round
 
@@ -52,7 +54,7 @@ DOCUMENTS = [load._replace(options=load.options + " --zipf 0.9", value_bytes=0)
 class Setup(NamedTuple):
     name: str
     loads: list[Load]
-    sides: dict[str, Start]
+    sides: dict[str, Start]  # the ratios divide OURS by the others
 
 
 def key_count(settings: Settings, load: Load) -> int:
@@ -76,9 +78,11 @@ def with_option(start: Callable[..., Side], option: str) -> Start:
 GATEWAY = [
     Setup("encrypted", [LIGHT, GET, SET, MULTIGET], {
         OURS: partial(gated, is_encrypted=True), BASE: memcached, PROXY: proxied,
+        TWEMPROXY: twemproxy, BARE: partial(bare, has_tls=True),
         TLS: partial(memcached, has_tls=True)}),
     crowd("encrypted", True),
-    Setup("plain", [LIGHT, GET, SET, LARGE], {OURS: gated, BASE: memcached, PROXY: proxied}),
+    Setup("plain", [LIGHT, GET, SET, LARGE], {
+        OURS: gated, BASE: memcached, PROXY: proxied, TWEMPROXY: twemproxy, BARE: bare}),
     Setup("plain, level `all`", [SET], {
         OURS: with_option(gated, "--write-level=all"), BASE: memcached}),
     Setup("plain, Unix socket", [LIGHT, GET], {
@@ -86,6 +90,12 @@ GATEWAY = [
         PROXY: partial(proxied, is_unix=True)}),
     crowd("plain", False),
 ]
+PROXIES = [Setup(name, [LIGHT, GET, SET], {OURS: start, BASE: memcached}) for name, start in (
+    ("bare proxy", bare), ("bare proxy with TLS", partial(bare, has_tls=True)),
+    ("twemproxy", twemproxy))]
+ANY_NODE = [Setup("any node, " + name, [LIGHT, GET, SET], {
+    OURS: partial(any_node, is_encrypted=name == "encrypted"),
+    BASE: partial(memcached, clients=NODES)}) for name in ("encrypted", "chart's default")]
 DIRECT = [Setup("ketama, " + name, [LIGHT, GET, SET], {
     OURS: partial(hashed, is_encrypted=name == "encrypted"),
     BASE: partial(hashed, is_ours=False)}) for name in ("encrypted", "plain")]
@@ -119,7 +129,7 @@ def prepare(settings: Settings, load: Load, side: Side) -> None:
 def requests(settings: Settings, load: Load, side: Side, turn: int) -> list[Any]:
     """Runs the side's clients, and returns their reports."""
     count = len(side.clients)
-    seconds = settings.seconds * (1 if count == 1 else 3)  # many clients take time to start
+    seconds = settings.seconds * (1 if count <= NODES else 3)  # many clients take time to start
     running = [harness.start(*command, *load_options(settings, load, count), "--no-prefill",
                              "--seconds", str(seconds), "--seed", str(turn * count + number + 1))
                for number, command in enumerate(side.clients)]
@@ -179,8 +189,9 @@ def compare(settings: Settings, setup: Setup) -> dict[str, Rounds]:
         return {}
     rows = {}
     with harness.pinned([lambda: Running(settings, setup)]) as (running,):
-        sides = running.sides
-        for name, load in loads.items() if {OURS, BASE} <= set(sides) else ():
+        for name, load in loads.items() if {OURS, BASE} <= set(running.sides) else ():
+            sides = {title: side for title, side in running.sides.items()
+                     if not side.is_bare or load in (LIGHT, GET, SET)}
             for side in sides.values():
                 prepare(settings, load, side)
             rows[name] = [dict(zip(sides, one)) for one in harness.in_turns(
@@ -208,7 +219,11 @@ LATENCY = {"p50, µs: Magpie / memcached":
 TABLES = {
     "deployed": (GATEWAY, {**CPU, "the nodes alone": ratio(BASE, "stores"),
                            "ratio to memcached's proxy": ratio(PROXY),
+                           "ratio to twemproxy": ratio(TWEMPROXY),
+                           "ratio to the bare proxy": ratio(BARE),
                            "ratio to memcached with TLS": ratio(TLS), **LATENCY}),
+    "deployed proxies": (PROXIES, CPU),
+    "deployed any node": (ANY_NODE, {**CPU, **LATENCY}),
     "deployed direct": (DIRECT, CPU),
     "deployed single": (SINGLE, CPU),
 }

@@ -15,7 +15,7 @@ the slow rows. Variables of the environment:
     BENCH_PEERS    command lines of other servers, separated by ";", with {port} for their port,
                    or {resp_port} if they speak the Redis protocol; the page is then left alone
     BENCH_MAGPIED  another magpied, such as an older one; the page is then left alone
-    MAGPIED MAGPIEBENCH MEMCACHED NUTCRACKER VALKEY    the programs
+    MAGPIED MAGPIEBENCH MEMCACHED NUTCRACKER VALKEY BARE    the programs
 """
 
 from __future__ import annotations
@@ -89,6 +89,13 @@ def beside_proxy(settings: Settings) -> str:
     return "%s behind %s" % (beside_memcached(settings), three.proxy_version())
 
 
+def beside_proxy_if_installed(settings: Settings) -> str:
+    try:
+        return "%s and %s" % (beside_memcached(settings), three.proxy_version())
+    except harness.Failed:
+        return beside_memcached(settings)
+
+
 def valkey_version(settings: Settings) -> str:
     """Returns the name and version of Valkey or Redis."""
     said = harness.output(settings.valkey, "--version")
@@ -115,7 +122,8 @@ class Comparison(NamedTuple):
 
 COMPARISONS = {
     "speed": Comparison(speed.tables, ["speed"], beside_both, rounds=15, seconds=0.3),
-    "deployed": Comparison(deployed.tables, list(deployed.TABLES), rounds=7, seconds=0.3),
+    "deployed": Comparison(deployed.tables, list(deployed.TABLES), beside_proxy_if_installed,
+                           rounds=7, seconds=0.3),
     "memory": Comparison(memory.tables, ["memory"], beside_both, rounds=1, seconds=0),
     "compression": Comparison(compression.tables,
                               ["compression", "compression hits", "compression cost"], rounds=5),

@@ -53,15 +53,23 @@ LOADS = {**GETS, "set": "set, full load"}
 # The hashing clients cannot saturate the servers.
 UNTHROTTLED = {**GETS, "get": "get, unthrottled", "set": "set, unthrottled"}
 DIRECT = "CPU, as a ratio to a direct memcached"
-PROXY, NODES = "ratio to memcached's proxy", "the nodes alone"
+PROXY, TWEMPROXY = "ratio to memcached's proxy", "ratio to twemproxy"
+NODES = "the nodes alone"
+UNMEASURED = "*These figures have not been measured yet. `make bench-deployed` measures them.*"
 
 COSTS = {
     "overview proxies": Costs("CPU, as a ratio to the other proxy", LOADS, [
-        Cost("gateway, compared with memcached's proxy", "deployed", "plain", PROXY),
+        Cost("gateway, compared with twemproxy (one copy)", "deployed", "plain", TWEMPROXY),
+        Cost("gateway, compared with memcached's proxy (two copies)", "deployed", "plain", PROXY),
+        Cost("encrypted gateway, compared with twemproxy", "deployed", "encrypted", TWEMPROXY),
         Cost("encrypted gateway, compared with memcached's proxy", "deployed", "encrypted", PROXY),
     ]),
     "overview hop": Costs(DIRECT, LOADS, [
+        Cost("the least that a hop costs: a bare proxy, and servers that store nothing",
+             "deployed proxies", "bare proxy"),
+        Cost("twemproxy", "deployed proxies", "twemproxy"),
         Cost("gateway", "deployed", "plain"),
+        Cost("the least that an encrypted hop costs", "deployed proxies", "bare proxy with TLS"),
         Cost("encrypted gateway", "deployed", "encrypted"),
     ]),
     "overview gateways": Costs(DIRECT, GETS, [
@@ -70,6 +78,11 @@ COSTS = {
         Cost("nodes alone, behind 30 encrypted gateways", "deployed", "encrypted, 30 gateways",
              NODES),
         Cost("nodes alone, behind one encrypted gateway", "deployed", "encrypted", NODES),
+    ]),
+    "overview any node": Costs(DIRECT, LOADS, [
+        Cost("cluster, as the Helm chart installs it", "deployed any node",
+             "any node, chart's default"),
+        Cost("encrypted cluster", "deployed any node", "any node, encrypted"),
     ]),
     "overview hashing": Costs("CPU, as a ratio to sharded memcached", UNTHROTTLED, [
         Cost("cluster", "deployed direct", "ketama, plain"),
@@ -128,7 +141,7 @@ def costs(text: str, table: Costs) -> list[str]:
     """Returns a table of the overview, without the rows that have no figure."""
     rows = [[cost.label, *(ratio(text, cost, load) for load in table.loads)] for cost in table.rows]
     return page.table([table.title, *table.loads.values()],
-                      [row for row in rows if set(row[1:]) != {"-"}])
+                      [row for row in rows if set(row[1:]) != {"-"}]) or [UNMEASURED]
 
 
 def gains(text: str, page_name: str) -> list[str]:

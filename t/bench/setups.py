@@ -9,7 +9,7 @@ import base64
 import os
 import subprocess
 import tempfile
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Any, NamedTuple, Sequence
 
@@ -21,7 +21,7 @@ import harness
 import server
 import values
 from harness import Settings
-from three import NODES
+from three import NODES, Proxied
 
 OPTIONS = ("-t", "1", "-m", "256")
 NO_URING = "--io-uring=no"
@@ -43,20 +43,29 @@ class Missing(Exception):
     """This machine cannot run a side; the text says what it lacks."""
 
 
+class Process(NamedTuple):
+    """A running program that is no Server."""
+
+    pid: int
+    port: int = 0
+    unix: None = None
+
+
 class Side(NamedTuple):
     """Running servers, and the clients that load them."""
 
     clients: list[list[str]]  # commands that run at once; they take the options of magpie-bench
-    stores: Sequence[server.Server]       # have the items
-    fronts: Sequence[server.Server] = ()  # gateways or proxies
+    stores: Sequence[Any]       # have the items; each is a Server or a Process
+    fronts: Sequence[Any] = ()  # gateways or proxies
     may_forward: bool = True
+    is_bare: bool = False       # knows only single gets and sets of 300 bytes
 
 
-def address(one: server.Server) -> str:
+def address(one: server.Server | Process) -> str:
     return one.unix or "127.0.0.1:%d" % one.port
 
 
-def client(settings: Settings, one: server.Server, *options: str) -> list[str]:
+def client(settings: Settings, one: server.Server | Process, *options: str) -> list[str]:
     return [settings.bench, "--output", "json", "--server", address(one), *options]
 
 
@@ -74,6 +83,14 @@ def require(program: str, option: str, what: str) -> None:
     """Raises Missing unless the program's help names the option."""
     if option not in harness.output(program, "-h"):
         raise Missing("%s has no %s" % (program, what))
+
+
+def installed(variable: str, default: str) -> str:
+    """Returns the path of a program, or raises Missing."""
+    try:
+        return harness.program(variable, default)
+    except harness.Failed as error:
+        raise Missing(error) from None
 
 
 # -- one server ----------------------------------------------------------------------------------
@@ -152,6 +169,12 @@ def gated(settings: Settings, stack: ExitStack, *options: str, is_encrypted: boo
     return Side([client(settings, one) for one in fronts], three.running(), fronts)
 
 
+def any_node(settings: Settings, stack: ExitStack, is_encrypted: bool = False) -> Side:
+    """Three nodes that have one client each, and forward. Unencrypted, the Helm chart's default."""
+    stores = nodes(settings, stack, *(encryption(stack) if is_encrypted else [NO_URING])).running()
+    return Side([client(settings, one) for one in stores], stores)
+
+
 def shards(settings: Settings, stack: ExitStack) -> list[server.Server]:
     return [stack.enter_context(server.Server(*OPTIONS, program=settings.theirs))
             for _ in range(NODES)]
@@ -169,6 +192,35 @@ def proxied(settings: Settings, stack: ExitStack, is_unix: bool = False) -> Side
     if not server.wait_until(lambda: gateway.reaches_all(proxy)):
         raise harness.Failed("memcached's proxy does not serve: " + proxy.stderr())
     return Side([client(settings, proxy)], stores, [proxy])
+
+
+def twemproxy(settings: Settings, stack: ExitStack) -> Side:
+    """Three memcached behind twemproxy, which keeps one copy."""
+    installed("NUTCRACKER", "nutcracker")
+    running = stack.enter_context(closing(Proxied(settings, OPTIONS)))
+    *stores, proxy = (Process(pid, running.ports[0]) for pid in running.pids)
+    return Side([client(settings, proxy)], stores, [proxy])
+
+
+def bare(settings: Settings, stack: ExitStack, has_tls: bool = False) -> Side:
+    """The proxy of bare.c, in front of three servers that store nothing."""
+    program, link = installed("BARE", "t/bench/bare"), "plain"
+    if has_tls:
+        link = str(folder(stack) / "link.pem")
+        Path(link).write_text("".join(Path(part).read_text()
+                                      for part in certs.Authority().issue("a")[:2]))
+
+    def start(*ports: int) -> Process:
+        process = stack.enter_context(harness.start(program, link, *map(str, ports)))
+        stack.callback(process.terminate)
+        if not (process.stdout and process.stdout.readline()):
+            raise harness.Failed("the bare proxy does not start")
+        return Process(process.pid, ports[0])
+
+    front, *backs = cluster.free_ports(1 + NODES)
+    stores = [start(port) for port in backs]
+    proxy = start(front, *backs)
+    return Side([client(settings, proxy)], stores, [proxy], is_bare=True)
 
 
 def hashed(settings: Settings, stack: ExitStack, is_ours: bool = True,

@@ -12,8 +12,9 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.abspath(__file__))
 TOP = os.path.join(HERE, "..", "..")
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "bench")]
+sys.path[:0] = [os.path.join(HERE, "..", "bench"), os.path.join(HERE, "..", "lib")]
 
+import deployed  # noqa: E402
 import harness  # noqa: E402
 import overview  # noqa: E402
 import page  # noqa: E402
@@ -104,14 +105,25 @@ def overview_shows_the_figures_of_the_tables():
         tap.ok(file.read_text() == text, file.name + " is up to date")
     rows = [*overview.GAINS, *(bar for _, _, bars in overview.PLOTS.values() for bar in bars)]
     tap.is_([row for row in rows if not overview.figures(PAGE, *row[-3:])], [], "all rows exist")
-    tap.is_([(cost.label, load) for table in overview.COSTS.values() for cost in table.rows
-             for load in overview.GETS if overview.ratio(PAGE, cost, load) == "-"], [],
-            "so do those of each way to connect")
+    # The page may not have a new column yet, and few builds of memcached have its proxy.
+    due = [cost for table in overview.COSTS.values() for cost in table.rows
+           if cost.column in page.cells(PAGE, cost.table)[0] and cost.column != overview.PROXY]
+    tap.is_([(cost.label, load) for cost in due for load in overview.GETS
+             if overview.ratio(PAGE, cost, load) == "-"], [], "so do those of each way to connect")
     picture = derived("speed", ["load", "CPU", "ratio to memcached", "ratio to Redis"],
                       ["get, depth 32", "1", "10.00 (9.00 to 11.00)", "5.00 (4.00 to 6.00)"])
     widths = re.findall(r'width="(\d+)".*\n<text.*>(?:10|5)\.00<', picture["page-cpu.svg"])
     tap.is_(int(widths[0]), 2 * int(widths[1]), "bars are as long as their ratios")
     tap.ok("ratio to Redis" in picture["page-cpu.svg"], "the legend names the peer that ran")
+
+
+def overview_asks_only_for_what_is_measured():
+    measured = {(table, setup.name, load.name, column)
+                for table, (setups, columns) in deployed.TABLES.items()
+                for setup in setups for load in setup.loads for column in columns}
+    asked = {(cost.table, cost.setup, load, cost.column) for table in overview.COSTS.values()
+             for cost in table.rows for load in table.loads}
+    tap.is_(asked - measured, set(), "bench-deployed has each row and column")
 
 
 def overload_plot_has_one_scale_for_all_servers():
@@ -195,6 +207,16 @@ def missing_peer_is_skipped_with_a_message():
            "the row has the other columns", out)
 
 
+def nodes_that_forward_and_bare_proxy_are_measured():
+    for row, needed in (("any node, chart's default: get", PROGRAM),
+                        ("bare proxy with TLS: set", os.environ.get("BARE", "t/bench/bare"))):
+        if not (shutil.which("memcached") and shutil.which(needed)):
+            tap.skip(row, "memcached or %s is missing" % needed)
+            continue
+        code, out, _ = bench("deployed", BENCH_ONLY=row)
+        tap.ok(code == 0 and re.search(r"\| %s \| [\d.,]+ \| \d" % row, out), row, out)
+
+
 def other_magpied_leaves_the_page():
     code, out, text = bench("gateway", MAGPIED="/nonexistent", BENCH_MAGPIED=PROGRAM)
     tap.ok(code == 0 and "| idle gateway" in out and text == PAGE, "it is only printed", out)
@@ -239,5 +261,6 @@ if __name__ == "__main__":
              hits_kept_follow_from_the_miss_ratios, readme_repeats_the_figures_of_the_tables,
              word_selects_rows_and_leaves_the_page, peers_get_a_column_each,
              missing_peer_is_skipped_with_a_message, other_magpied_leaves_the_page,
-             run_renews_the_overview,
+             run_renews_the_overview, overview_asks_only_for_what_is_measured,
+             nodes_that_forward_and_bare_proxy_are_measured,
              failed_comparison_does_not_stop_the_next, bad_input_is_refused_before_the_run))
