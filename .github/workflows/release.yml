@@ -1,4 +1,4 @@
-# Turns a tag into a release, with the scripts of contrib/release.  See doc/releasing.md.
+# Turns a tag into a release, with the scripts of contrib/release.  See doc/dev/releasing.md.
 name: release
 
 on:

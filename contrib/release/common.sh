@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2034 # the scripts use the variables
-# Defines what the steps of a release share.  doc/releasing.md lists the steps.
+# Defines what the steps of a release share.  doc/dev/releasing.md lists the steps.
 top=$(cd "$(dirname "$0")/../.." && pwd)
 version=$("$top/contrib/version")
 architectures=${ARCHITECTURES:-amd64 arm64}

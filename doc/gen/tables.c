@@ -185,7 +185,7 @@ page_findings(void)
     };
 
     page_open("Findings", "For operators: all that `magpiectl status`, the dashboard and the "
-                          "metric `magpie_finding` [report](operations.md#health).");
+                          "metric `magpie_finding` [report](monitoring.md#health).");
     printf("\nA finding appears at once, or when its condition has lasted for the time beside its "
            "name. Those with † need a comparison of the nodes, so only "
            "`/metrics?findings=cluster` has them. The alert `MagpieFinding` covers the critical "

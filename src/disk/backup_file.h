@@ -7,7 +7,7 @@
  *     item:   key_len u8 . marks u8 . flags u32 . size u32 . expires i64 . key . value
  *     END:    items u64 . bytes of their values u64; its kind tells whether keys are missing
  *
- * doc/architecture.md has the fields. Each check depends on the one before, so a block that is
+ * doc/dev/architecture.md has the fields. Each check depends on the one before, so a block that is
  * lost, repeated or moved is noticed. A block is checked before any of it is returned. Only a value
  * can continue in the next block, so memory stays below 2 MiB whatever the sizes are.
  *

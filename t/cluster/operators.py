@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Tests operator actions on a replicated cluster: nothing is lost.
 
-Nodes are drained, forgotten and restarted in turn, by magpiectl, as doc/cluster.md tells it.
+Nodes are drained, forgotten and restarted in turn, by magpiectl, as doc/operations.md tells it.
 """
 
 import os

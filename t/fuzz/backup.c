@@ -15,7 +15,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 
-/* Follows doc/persistence.md. */
+/* Follows doc/storage.md#data-directory. */
 static void
 checks_set(char *bytes, size_t len)
 {

@@ -1,6 +1,6 @@
 /*
  * entry_changes.c - fails a simulation if a node requests a change of a ring entry that is not in
- * the diagram of doc/architecture.md, or among its shortcuts.
+ * the diagram of doc/dev/architecture.md, or among its shortcuts.
  */
 #include "membership/agreement/membership_votes.h"
 #include "membership/knowledge/membership_ring.h"

@@ -20,7 +20,7 @@ idle(struct workload *w, usec_t time)
 
 /* -- going down -------------------------------------------------------------------------------- */
 
-/* The writers stop before the last nodes do, as doc/cluster.md asks. */
+/* The writers stop before the last nodes do, as doc/operations.md asks. */
 static void
 stops_play(struct workload *w, struct episode *e)
 {

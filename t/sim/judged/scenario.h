@@ -72,7 +72,7 @@ enum layout {
     LAYOUT_SITES, /* two sites of two nodes, and a witness */
 };
 
-/* The setups of doc/cluster.md. */
+/* The setups of doc/operations.md. */
 enum seeds {
     SEEDS_ALL,   /* each node names all */
     SEEDS_FIRST, /* the first node has no join, and the others name it */
