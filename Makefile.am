@@ -15,7 +15,7 @@ CLEANFILES =
 EXTRA_DIST = $(OTHER_FILES) $(PAGE_FILES) .clang-format .clang-tidy .dockerignore .github \
 	bootstrap build-aux/list-sources build-aux/list-sources.awk compose.yaml contrib debian \
 	build-aux/find-commit build-aux/link-stamped \
-	eslint.config.js ruff.toml systemd/magpied.service.in $(SYSTEMD_SOCKETS)
+	eslint.config.js mkdocs.yml ruff.toml systemd/magpied.service.in $(SYSTEMD_SOCKETS)
 dist_doc_DATA = CONTRIBUTING.md COPYING NEWS README.md SECURITY.md systemd/magpied-gateway.conf
 
 include $(top_srcdir)/build-aux/sources.am
@@ -127,6 +127,7 @@ help-common:
 	@echo 'make fuzz            libFuzzer, FUZZ_SECONDS=$(FUZZ_SECONDS) for each target (clang)'
 	@echo 'make fuzz-coverage   how many lines of each parser the corpora reach (clang)'
 	@echo 'make docs            the generated pages of doc/'
+	@echo 'make site            the manual as a searchable site, in site/ (mkdocs)'
 	@echo 'make install, uninstall, dist, distcheck, clean'
 
 dist-hook:

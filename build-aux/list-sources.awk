@@ -224,7 +224,7 @@ function others(    i, path, list, generated) {
         if (path ~ /\.c$/ && path !~ /^doc\// && !(path in named)) {
             fail(path " is in no archive or program; see src/LAYERS and build-aux/list-sources.awk")
         }
-        if (path ~ /(\/[^.\/]*|\.(awk|c|def|h|in|json|known|md|png|py|sh|svg|tsv|txt))$/) {
+        if (path ~ /(\/[^.\/]*|\.(awk|c|css|def|h|in|json|known|md|png|py|sh|svg|tsv|txt))$/) {
             list = list " " path
         }
     }

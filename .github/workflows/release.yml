@@ -138,3 +138,27 @@ jobs:
         run: >-
           gh release create "$GITHUB_REF_NAME" --verify-tag --title "Magpie $(contrib/version)"
           --notes-file build-release/notes.md build-release/files/*
+
+  site:
+    needs: publish
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    container: debian:bookworm
+    permissions:
+      contents: read
+      pages: write # the manual
+      id-token: write # proves where it was built
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: apt-get update && apt-get install -y --no-install-recommends mkdocs
+      - run: REPOSITORY_URL="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME" mkdocs build
+      - uses: actions/upload-pages-artifact@v3
+        with:
+          path: site
+      - id: deploy
+        uses: actions/deploy-pages@v4

@@ -12,7 +12,7 @@
  * A minority that has served on its own cannot be told from one that was down. Its writes are
  * those of a split, so a majority waits for them only for START_HIDES.
  *
- * Pure. doc/dev/architecture.md shows the rules as tables. Tested in t/unit/cluster/start_plan.c and by
+ * Pure. doc/dev/architecture.md has the rules. Tested in t/unit/cluster/start_plan.c and by
  * t/sim/starts.
  */
 #pragma once

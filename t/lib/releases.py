@@ -1,6 +1,7 @@
 """Builds released versions from the git history, for the tests of what they promise.
 
-Each is installed once below releases/ of the build folder. doc/dev/releasing.md says when to add one.
+Each is installed once below releases/ of the build folder. doc/dev/releasing.md says when to
+add one.
 """
 
 import fcntl
