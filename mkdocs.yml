@@ -6,9 +6,8 @@ strict: true
 use_directory_urls: false # so that the pages also open as files
 hooks: [doc/site/hooks.py]
 theme:
-  name: readthedocs
+  name: mkdocs
   highlightjs: false # it would load from another site
-  navigation_depth: 2
 extra_css: [site/manual.css]
 markdown_extensions:
   - toc: {permalink: true}

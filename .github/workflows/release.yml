@@ -31,6 +31,12 @@ jobs:
         with:
           name: files-tarball
           path: build-release/files
+      - run: apt-get install -y --no-install-recommends mkdocs
+      - name: Build the manual's site
+        run: REPOSITORY_URL="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME" mkdocs build
+      - uses: actions/upload-pages-artifact@v3
+        with:
+          path: site
 
   check:
     needs: tarball
@@ -94,7 +100,9 @@ jobs:
     permissions:
       contents: write # the page of the release
       packages: write # the image and the chart
+      pages: write # the manual's site
       id-token: write # the signatures
+    environment: github-pages
     env:
       DESTINATION: ghcr.io/${{ github.repository_owner }}
     steps:
@@ -132,33 +140,10 @@ jobs:
           build-check/release-tools/bin/cosign login ghcr.io
           --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
       - run: contrib/release/publish "$DESTINATION" --keyless
+      - uses: actions/deploy-pages@v4
       - name: Create the page of the release
         env:
           GH_TOKEN: ${{ github.token }}
         run: >-
           gh release create "$GITHUB_REF_NAME" --verify-tag --title "Magpie $(contrib/version)"
           --notes-file build-release/notes.md build-release/files/*
-
-  site:
-    needs: publish
-    runs-on: ubuntu-24.04
-    timeout-minutes: 10
-    container: debian:bookworm
-    permissions:
-      contents: read
-      pages: write # the manual
-      id-token: write # proves where it was built
-    environment:
-      name: github-pages
-      url: ${{ steps.deploy.outputs.page_url }}
-    steps:
-      - uses: actions/checkout@v4
-        with:
-          persist-credentials: false
-      - run: apt-get update && apt-get install -y --no-install-recommends mkdocs
-      - run: REPOSITORY_URL="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME" mkdocs build
-      - uses: actions/upload-pages-artifact@v3
-        with:
-          path: site
-      - id: deploy
-        uses: actions/deploy-pages@v4
