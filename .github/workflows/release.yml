@@ -140,10 +140,10 @@ jobs:
           build-check/release-tools/bin/cosign login ghcr.io
           --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
       - run: contrib/release/publish "$DESTINATION" --keyless
-      - uses: actions/deploy-pages@v4
       - name: Create the page of the release
         env:
           GH_TOKEN: ${{ github.token }}
         run: >-
           gh release create "$GITHUB_REF_NAME" --verify-tag --title "Magpie $(contrib/version)"
           --notes-file build-release/notes.md build-release/files/*
+      - uses: actions/deploy-pages@v4

@@ -23,7 +23,7 @@ USERS = [(b"user:%d" % i, b"hello") for i in range(1000)]
 # What may differ between a report and its example: figures with their units, and keys.
 FIGURE = r"\d[\d.]*(?: (?:[KMG]i)?B| %| [um]s)?"
 NAME = r"img_\d*|memc\.\S+|^:1:\S+|(?<=key=)\S+"
-# The sections of monitoring.md whose reports need a quiet cluster with a gateway.
+# These sections of monitoring.md need a quiet cluster with a gateway.
 QUIET = "Read the status", "Gateways"
 
 
