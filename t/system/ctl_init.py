@@ -185,7 +185,8 @@ def regions_exchange_only_their_peer_files():
 def new_team_gets_no_pool_that_has_other_users():
     with Site() as site:
         site.init("N1 --team default --team shop=x")
-        tap.ok("delete-prefix" in site.init("--remove-team shop")[1], "a removal names what stays")
+        tap.ok("delete --prefix" in site.init("--remove-team shop")[1],
+               "a removal names what stays")
         before = files(site.top)
         code, said = site.init("--team shop=y")
         tap.ok(code == 2 and "has other users" in said and files(site.top) == before,

@@ -87,7 +87,7 @@ team_removal_remove(struct file_set *s, const char *team)
     file_set_notify(s, file_set_text(s,
                                      "the items of %s stay in the cache, and a later team with "
                                      "the same prefix could read them; once the nodes have this "
-                                     "folder, remove them with magpiectl delete-prefix",
+                                     "folder, remove them with magpiectl delete --prefix",
                                      team));
     struct pools *pools = pools_text_read(s);
 
