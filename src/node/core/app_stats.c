@@ -77,8 +77,9 @@ app_stats_own_errors(const struct node *n)
         const struct worker *w = n->workers[i];
 
         sum += (uint64_t)metric_get(&w->metrics, M_SESSION_ERRORS) + w->deferred_errors;
+        sum -= w->region_errors; /* written first and read last, so the sum is never too high */
     }
-    return sum;
+    return (int64_t)sum > 0 ? sum : 0;
 }
 
 void
@@ -102,6 +103,7 @@ app_stats_total(const struct node *n, struct app_counts *ret)
         counts_add_latency(&indirect, &l->indirect);
         ret->value[APP_UNANSWERED] +=
             (uint64_t)(metric_get(m, M_FORWARD_MISSES) + metric_get(m, M_FORWARD_ERRORS));
+        ret->value[APP_UNANSWERED] -= n->workers[i]->region_unanswered;
     }
     counts_subtract(ret, &indirect);
     total_raise(n->apps, ret);

@@ -167,6 +167,7 @@ deferred_reply(struct client *client, const struct deferred_target *target, cons
     } else if (r->code == RPL_BLOB) {
         text.value = r->value;
     } else if (reply_is_error(r->code)) {
+        client->worker->region_errors += op_has(c->op, CMD_REGION);
         client->worker->deferred_errors++;
     }
     /* A missing reply would make the client take each later one for that of another command. */

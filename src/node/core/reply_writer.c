@@ -108,6 +108,7 @@ reply_writer_write(struct worker *w, struct replyq *q, const struct command *c,
     }
     /* Our programs find out by that reply that a server has logins: net/client/connector.c. */
     if (reply_is_error(r->code) && r->code != RPL_TOKEN_FORMAT) {
+        w->region_errors += op_has(c->op, CMD_REGION);
         metric_add(&w->metrics, M_SESSION_ERRORS, 1);
     }
     return true;

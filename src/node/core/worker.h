@@ -155,6 +155,8 @@ struct worker {
     struct session       *watching;   /* list of sessions that watch */
     uint64_t              redis_clients; /* RESP connections so far */
     _Atomic uint64_t      deferred_errors; /* error replies that M_SESSION_ERRORS lacks */
+    _Atomic uint64_t      region_errors; /* of both, those to the links between regions */
+    _Atomic uint64_t      region_unanswered; /* likewise of M_FORWARD_ERRORS and _MISSES */
     bool                  is_plain_turn; /* standalone, and no command of this iteration waits */
     uint32_t              unblocked;  /* clients that a disk has blocked until this iteration */
     usec_t                unblocked_usec; /* the sum of their waits */

@@ -52,6 +52,7 @@ forward_error_reply(struct worker *w, const struct command *c, enum reply_code w
     }
     why = why == RPL_PEER_DOWN ? gateway_inbox_explain(&w->node->inbox, why) : why;
     *r = (struct reply){ .code = loud ? why : RPL_MISS };
+    w->region_unanswered += op_has(c->op, CMD_REGION);
     metric_add(&w->metrics, loud ? M_FORWARD_ERRORS : M_FORWARD_MISSES, 1);
 }
 
