@@ -63,6 +63,9 @@ def worst_member_decides():
          says(state="unreachable", reason="no route", behind=None, queue_full="yes"), {},
          (1, "us unreachable: no route unknown full 1")),
         ("a state of a later release", says(state="new"), {}, (1, "us unknown 0.1 s 4 1")),
+        ("a flush has kept values out", says(flushed_for=600), {},
+         (1, "us behind: its older values miss here, because of a local flush; shown for "
+             "10 m 00 s more 0.1 s 4 1")),
         ("no regions", NONE, {},
          (1, "us unknown: n1 lacks it in the setting regions unknown 2 1")),
         ("older release", None, {},

@@ -36,7 +36,8 @@ struct sum {
     enum region_state state;
     char reason[TEXT_MAX];
     double percent, queued, gaps;
-    double behind; /* seconds; INFINITY: unknown */
+    double behind;      /* seconds; INFINITY: unknown */
+    double flushed_for; /* seconds */
     bool is_full;
     bool has_all; /* it and this region have each other's changes from before the first poll */
 };
@@ -155,6 +156,9 @@ sum_add(struct sum *sum, const struct survey *s, const struct member_reply *r)
     }
     sum->behind = behind > sum->behind ? behind : sum->behind;
     sum->gaps = figure_of(&m, "gaps") > sum->gaps ? figure_of(&m, "gaps") : sum->gaps;
+    sum->flushed_for = figure_of(&m, "flushed_for") > sum->flushed_for
+                           ? figure_of(&m, "flushed_for")
+                           : sum->flushed_for;
     sum->queued += figure_of(&m, "queued");
     sum->is_full |= slice_is(member_list_value(&m, "queue_full"), "yes");
     sum->has_all &=
@@ -236,6 +240,22 @@ survey_run(struct survey *s, struct err_detail *d)
         }
     }
     return e;
+}
+
+/* Users that are moved here would lose their sessions, although all changes travel. */
+static void
+survey_lower_flushed(struct survey *s)
+{
+    char time[DURATION_MAX];
+
+    for (struct sum *sum = s->sum; sum < s->sum + s->count; sum++) {
+        if (sum->flushed_for > 0 && sum->state == REGION_IN_SYNC) {
+            sum->state = REGION_BEHIND;
+            snprintf(sum->reason, sizeof sum->reason,
+                     "its older values miss here, because of a local flush; shown for %s more",
+                     duration_of_seconds(sum->flushed_for, time));
+        }
+    }
 }
 
 static bool
@@ -404,6 +424,7 @@ cmd_regions_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
     for (;;) {
         e = survey_run(&s, d);
         e = e ? e : survey_check_names(&s, d);
+        survey_lower_flushed(&s);
         is_in_sync = !e && survey_is_in_sync(&s, wait > 0);
         bool may_change = e ? e == ERR_IO || e == ERR_TIMEOUT : s.count > 0;
 
