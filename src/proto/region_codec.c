@@ -11,7 +11,7 @@
 
 #define LINE_BYTES     1024u
 #define STATUS_NUMBERS 10u
-#define STATUS_TAIL    5u /* numbers since release 0.6.0 */
+#define STATUS_TAIL    6u /* numbers since release 0.6.0 */
 #define RECORD_NUMBERS 7u
 #define REPORT_NUMBERS (REGION_CODEC_REPORT - 2) /* bytes; the flags and `unsent` follow */
 
@@ -114,9 +114,9 @@ bool
 region_codec_write_status(struct buf *out, const struct region_status *s)
 {
     const uint64_t number[STATUS_NUMBERS + STATUS_TAIL] = {
-        s->clock, s->names,   s->pools,   s->gap,      s->lost_until,
-        s->mark,  s->hold,    s->sent,    s->checked,  s->knows_sender,
-        s->wall,  s->dropped, s->cluster, s->is_rival, s->notices
+        s->clock,   s->names,    s->pools,   s->gap,          s->lost_until, s->mark,
+        s->hold,    s->sent,     s->checked, s->knows_sender, s->wall,       s->dropped,
+        s->cluster, s->is_rival, s->notices, s->since
     };
     unsigned count = STATUS_NUMBERS + (s->wall != 0 ? STATUS_TAIL : 0);
     bool ok = buf_printf(out, "RG %s", s->name[0] != '\0' ? s->name : "-");
@@ -175,7 +175,7 @@ status_read(struct slice words, struct region_status *ret)
     if (!numbers_read(&words, tail, STATUS_TAIL)) {
         memset(tail, 0, sizeof tail);
     }
-    if ((tail[0] | tail[1]) > RECORD_VERSION_MAX || tail[2] > UINT32_MAX) {
+    if ((tail[0] | tail[1] | tail[5]) > RECORD_VERSION_MAX || tail[2] > UINT32_MAX) {
         return REGION_REPLY_MALFORMED;
     }
     *ret = (struct region_status){ .clock = n[0],
@@ -192,7 +192,8 @@ status_read(struct slice words, struct region_status *ret)
                                    .dropped = tail[1],
                                    .cluster = (uint32_t)tail[2],
                                    .is_rival = tail[3] != 0,
-                                   .notices = (uint8_t)tail[4] };
+                                   .notices = (uint8_t)tail[4],
+                                   .since = tail[5] };
     memcpy(ret->name, name.ptr, slice_is(name, "-") ? 0 : name.len);
     return REGION_REPLY_STATUS;
 }
@@ -257,7 +258,8 @@ region_codec_read_report(struct slice in, struct region_report *ret)
                         ret->tail.deleted_until | ret->tail.born;
 
     for (unsigned i = 0; i < REGIONS_MAX; i++) {
-        versions |= ret->tail.dropped[i];
+        versions |= ret->tail.dropped[i] | ret->tail.returns[i].any;
+        versions |= ret->tail.returns[i].after_cut;
     }
     for (unsigned i = 0; i < REGION_NOTICES; i++) {
         versions |= ret->tail.notice[i];

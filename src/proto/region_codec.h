@@ -78,7 +78,7 @@ struct region_reply {
 enum region_reply_kind region_codec_read_reply(struct slice *in, struct region_reply *ret);
 
 #define REGION_CODEC_REPORT (8u * (8 + 2 * REGIONS_MAX) + 2)                  /* bytes in a pong */
-#define REGION_CODEC_TAIL   (16u + 8 * REGION_NOTICES + 14 * REGIONS_MAX + 2) /* may follow */
+#define REGION_CODEC_TAIL   (16u + 8 * REGION_NOTICES + 30 * REGIONS_MAX + 2) /* may follow */
 void region_codec_write_report(const struct region_report *r, char out[REGION_CODEC_REPORT]);
 void region_codec_write_tail(const struct region_report_tail *t, char out[REGION_CODEC_TAIL]);
 /* Returns false if there are too few bytes. A missing tail is zeroed. Ignores further bytes. */

@@ -40,14 +40,21 @@ enum region_notice {
     REGION_NOTICES,
 };
 
+/* When a region has last seen another one return without its data; 0: never. */
+struct region_returns {
+    uint64_t any;
+    uint64_t after_cut; /* that one was silent, refused or behind before it ended */
+};
+
 /* What members tell each other since release 0.6.0. node/region/region_backlog.h has the rules. */
 struct region_report_tail {
     uint64_t deleted_until; /* no client of this region has deleted later; also without digest */
     uint64_t born;          /* since then, some member has always known this region's state */
     uint64_t notice[REGION_NOTICES]; /* when each has last happened */
-    uint64_t dropped[REGIONS_MAX];   /* that region may never get some deletes up to here */
-    uint32_t cluster[REGIONS_MAX];   /* the identity of the cluster that its link reaches, or 0 */
-    uint16_t tag[REGIONS_MAX];       /* of the names, so that members with other lists agree */
+    struct region_returns returns[REGIONS_MAX];
+    uint64_t dropped[REGIONS_MAX]; /* that region may never get some deletes up to here */
+    uint32_t cluster[REGIONS_MAX]; /* the identity of the cluster that its link reaches, or 0 */
+    uint16_t tag[REGIONS_MAX];     /* of the names, so that members with other lists agree */
     struct region_waiting waiting;
 };
 
@@ -84,6 +91,7 @@ struct region_status {
     uint32_t cluster; /* its identity; 0: unknown */
     bool is_rival;    /* it sends its changes to another cluster with the sender's name */
     uint8_t notices;  /* a bit for each enum region_notice that it shows */
+    uint64_t since;   /* as in a report, so it rises if all data are lost; 0: it is starting */
 };
 
 /* From worst to best. */

@@ -209,6 +209,54 @@ def region_that_starts_empty_during_a_cut_has_lost_its_deletes():
                        name + " warns that logouts are lost")
 
 
+def returns_named(region):
+    return findings(region) & {"region_started_empty", "region_lost_changes"}
+
+
+def quick_return_without_data_is_noted():
+    for data_dirs, wanted in (False, {"region_started_empty"}), (True, set()):
+        with Regions("eu", "us", data_dirs=data_dirs) as r:
+            tap.is_((returns_named(r["eu"]), r.gaps()), (set(), 0), "a new pair has no past")
+            restart_all(r["us"])
+            is_in_sync(r, "after the return")
+            tap.ok(poll(lambda w=wanted: returns_named(r["eu"]) == w), f"files: {data_dirs}",
+                   returns_named(r["eu"]))
+            tap.ok(r.gaps(["eu"]) > 0, "eu counts the gap")
+
+
+def return_without_data_after_a_cut_is_a_lasting_warning():
+    for is_one_way in True, False:
+        with Regions("eu", "us", nodes=2) as r:
+            def warns(what):
+                is_in_sync(r, what)
+                tap.ok(poll(lambda: returns_named(r["eu"]) == {"region_lost_changes"}),
+                       f"eu warns {what}; one way: {is_one_way}", returns_named(r["eu"]))
+
+            write(r["eu"], SESSIONS + ROWS, b"x")
+            is_in_sync(r, "at first")
+            r.balancers["us", "eu"].is_cut = True
+            r.balancers["eu", "us"].is_cut = not is_one_way
+            write(r["us"], SESSIONS[:300], None)
+            tap.ok(poll(lambda: all(float(rows_of(node)["us:behind"]) > 3.5
+                                    for node in r.nodes(["eu"]))), "the logouts wait")
+            r["us"].power_off()
+            r.heal()
+            for index in range(2):
+                r["us"].restart(index)
+            warns("after the return")
+            tap.is_(count(r["eu"], SESSIONS + ROWS), 2000, "and has lost no key")
+            if is_one_way:
+                restart_all(r["us"])
+                warns("after a second one")
+            else:
+                for index in range(2):
+                    r["eu"].rest()
+                    r["eu"].leave(index)
+                    r["eu"].restart(index)
+                    r["eu"].agree()
+                warns("after its own rolling restart")
+
+
 def region_that_is_added_again_costs_no_row():
     with Regions("eu", "us", "ap", nodes=2, data_dirs=True) as r:
         write(r["ap"], ROWS[:100], b"old")
@@ -354,8 +402,10 @@ def flush_stays_at_home_where_a_region_says_so():
             is_in_sync(r, "after it")
             tap.is_((count(r["eu"], SESSIONS), count(r["eu"], ROWS)), (1000, rows_left), line)
             tap.ok(poll(lambda: "region_flushed" in findings(r["us"])), "us warns of its lack")
-            tap.ok("local flush" in r["us"].node(0).ctl("regions", "--wait", WAIT)[1],
-                   "also where users are moved")
+            code, text = r["us"].node(0).ctl("regions", "--json", "--wait", "2", "eu")
+            tap.ok(code == 1 and "local flush" in text and '"in_sync":false' in text
+                   and ':"in_sync"' not in text, "and a wait to move users there fails", text)
+            tap.is_(r["eu"].node(0).ctl("regions", "--wait", WAIT)[0], 0, "but not in eu")
             with r["eu"].conn() as c:
                 assert {c.ask(b"touch %s 900\r\n" % key) for key in SESSIONS} == {b"TOUCHED\r\n"}
             r["us"].node(0).once(b"delete_prefix session:1\r\n")
@@ -461,6 +511,36 @@ def second_cluster_of_a_name_is_refused():
                 "the old one makes up for the deletes that it has missed")
 
 
+def refused_cluster_brings_its_deletes_but_no_flush():
+    with Regions("eu", "us") as r, \
+            Cluster(1, pools_file=r.path("us.pools"), region="us", regions=r.others("us")) as new:
+        write(r["eu"], SESSIONS + ROWS, b"x")
+        tap.ok(poll(lambda: "region_rival" in findings(r["eu"])), "the cluster is refused")
+        write(new, SESSIONS[200:300] + ROWS[200:300], None)
+        new.node(0).once(b"delete_prefix session:1\r\n")
+        new.node(0).once(b"flush_all\r\n")
+        with new.conn() as c:
+            c.wait_seconds(2, shift=False)
+        old, r.clusters["us"] = r["us"], new
+        old.power_off()
+        is_in_sync(r, "once the address leads to it")
+        tap.is_((count(r["eu"], SESSIONS), count(r["eu"], ROWS)), (789, 900),
+                "eu lacks just the deleted keys")
+
+
+def errors_of_a_link_are_not_those_of_applications():
+    with Regions("eu", "us") as r, r["us"].gateway() as gateway:
+        def failures():
+            with gateway.conn() as c:
+                return [int(c.stats(b"apps")[name]) for name in ("errors", "unanswered")]
+
+        r["us"].kill(0)
+        tap.ok(b"SERVER_ERROR" in gateway.once(b"mr eu MS\r\n"), "a link gets an error")
+        tap.is_(failures(), [0, 0], "which does not count")
+        gateway.once(b"delete k\r\n")
+        tap.is_(failures(), [1, 1], "unlike that of a client")
+
+
 def link_leaves_a_gateway_without_nodes():
     with Regions("eu", "us", wait=False) as r, Cluster(1) as gone, gone.gateway() as stranded:
         gone.kill(0)
@@ -488,4 +568,7 @@ if __name__ == "__main__":
              expiries_in_a_local_pool_end_no_session, flush_stays_at_home_where_a_region_says_so,
              warning_of_a_flush_outlasts_restarts,
              repeat_spares_the_deleting_region, regions_recover_when_a_clock_is_right_again,
+             quick_return_without_data_is_noted, refused_cluster_brings_its_deletes_but_no_flush,
+             return_without_data_after_a_cut_is_a_lasting_warning,
+             errors_of_a_link_are_not_those_of_applications,
              second_cluster_of_a_name_is_refused, link_leaves_a_gateway_without_nodes])

@@ -6,10 +6,18 @@
 
 _Static_assert(STORE_REGION_FACTS - STORE_REGION_NOTICE == REGION_NOTICES, "each has a fact");
 
+usec_t
+region_notices_left(uint64_t version, uint64_t clock)
+{
+    usec_t left = SHOWN_FOR - (store_time_of(clock) - store_time_of(version));
+
+    return version != 0 && left > 0 ? left : 0;
+}
+
 static bool
 notice_is_shown(uint64_t version, uint64_t clock)
 {
-    return version != 0 && store_time_of(clock) - store_time_of(version) < SHOWN_FOR;
+    return region_notices_left(version, clock) > 0;
 }
 
 uint64_t

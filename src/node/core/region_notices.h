@@ -3,7 +3,8 @@
  *
  * The regions are in sync again after such an event, so no state tells of it. Each notice is a fact
  * in the node's files, and members pass it on in their reports. So it outlasts any restart that the
- * keys outlast. Other regions read it in the status.
+ * keys outlast. Other regions read it in the status. A region that has lost its data has lost its
+ * notices too, so the others also note its return themselves (node/region/region_link_status.c).
  *
  * Any thread. Tested in t/scenarios/regions_apart.py and t/integration/findings.py.
  */
@@ -15,5 +16,7 @@
 void region_notices_raise(const struct node *n, enum region_notice notice, uint64_t version);
 /* Returns the version of the last such event, or 0. */
 uint64_t region_notices_last(const struct node *n, enum region_notice notice);
+/* Returns for how long an event of that version is still to be shown; 0 for the version 0. */
+usec_t region_notices_left(uint64_t version, uint64_t clock);
 /* Returns a bit for each notice that is still to be shown at that version. */
 unsigned region_notices_shown(const struct node *n, uint64_t clock);

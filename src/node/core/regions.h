@@ -42,13 +42,14 @@ struct regions_row {
     uint64_t received_until; /* a version: its stream has brought the earlier changes */
     uint64_t queued;         /* changes that it has not acknowledged */
     bool is_full;            /* further changes are dropped, and a comparison will follow */
-    uint64_t gaps;           /* comparisons that have begun */
+    uint64_t gaps;           /* comparisons that have begun, except when new regions meet */
     uint64_t sent_bytes, received_bytes;
     uint64_t sent, checked; /* as in a report: the lowest of all members */
     uint64_t dropped;       /* likewise: the highest */
     uint32_t cluster;       /* the identity of the cluster that the link has last reached, or 0 */
     bool has_rival;         /* another cluster keeps asking under that region's name */
-    uint8_t notices;        /* as in its status */
+    uint8_t notices;        /* as in its status, and its returns that this region has seen */
+    usec_t flushed_for;     /* what is left of this region's REGION_NOTICE_FLUSHED */
 };
 
 /* Zeroed: the node has no regions. */
@@ -63,7 +64,7 @@ struct regions {
     usec_t rival_at[REGIONS_MAX]; /* when another cluster last asked under a row's name; 0: never */
 
     _Atomic uint64_t check_until;    /* see node/region/region_marks.h */
-    _Atomic uint64_t unlisted_until; /* no other region has listed this one then */
+    _Atomic uint64_t unlisted_until; /* no other region has listed or accepted this cluster then */
     _Atomic uint64_t view_seen;      /* the agent uses no earlier view; 0: there is no agent */
     _Atomic unsigned hidden_scopes; /* as inbox.lost: regions_check_scope() has met such prefixes */
     _Atomic bool has_ignored;       /* a delete has come for a pool that does not travel here */

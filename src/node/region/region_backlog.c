@@ -96,6 +96,10 @@ region_backlog_member_runs(const struct region_input *in, const struct region_re
         unsigned at = index_in(r, l);
 
         dropped_raise(l, at < REGIONS_MAX ? r->tail.dropped[at] : r->tail.deleted_until);
+        if (at < REGIONS_MAX) {
+            l->returns.any = num_max_u64(l->returns.any, r->tail.returns[at].any);
+            l->returns.after_cut = num_max_u64(l->returns.after_cut, r->tail.returns[at].after_cut);
+        }
         if (at < REGIONS_MAX && r->tail.cluster[at] != 0 && l->cluster != 0 &&
             r->tail.cluster[at] != l->cluster && region_link_is_up(l)) {
             b->is_torn |= (uint8_t)(1u << i);
@@ -187,6 +191,7 @@ link_follow(const struct region_input *in, unsigned i, struct region_report_tail
     }
     tail->tag[i] = region_list_tag(l->region.name);
     tail->dropped[i] = l->dropped;
+    tail->returns[i] = l->returns;
     tail->cluster[i] = region_link_is_up(l) ? l->cluster : 0;
     tail->waiting.any |= (uint8_t)((l->deletes_until >= oldest) << i);
     tail->waiting.sole |= (uint8_t)((l->sole_until >= oldest) << i);

@@ -93,6 +93,13 @@ lag_has_ended(const struct region_compare *c, const struct region_input *in, uns
            (link == 0 || in->link[link].status.gap >= c->gap);
 }
 
+/* True until new regions have been in sync. They compare, although no change was lost. */
+static bool
+is_first_meeting(const struct region_marks *m, unsigned link)
+{
+    return m->synced_until[link] == 0 && m->own.mark >= m->own.since && m->own.mark <= m->own.met;
+}
+
 bool
 region_compare_step(struct region_compare *c, struct region_marks *m, const struct region_input *in,
                     unsigned link, struct store_ctx *ctx)
@@ -114,8 +121,8 @@ region_compare_step(struct region_compare *c, struct region_marks *m, const stru
                                       .gap = m->own.gap,
                                       .lost_until = m->own.lost_until,
                                       .window = WINDOW_MAX / 8,
-                                      .paced_bytes = l->listed_bytes,
-                                      .count = c->count + 1 };
+                                      .paced_bytes = l->listed_bytes };
+        l->gaps += !is_first_meeting(m, link);
     }
     if (c->pass == REGION_PASS_LAG && lag < 0) {
         c->pass = REGION_PASS_END;

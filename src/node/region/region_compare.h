@@ -32,7 +32,6 @@ struct region_compare {
     usec_t window_at; /* of the status that has last changed it */
     usec_t paced_at;  /* when resync_rate allows more */
     uint64_t paced_bytes;
-    uint64_t count; /* of comparisons that have begun */
 };
 
 /* Begins, continues or ends the comparison with one region. Returns true if there is more to list

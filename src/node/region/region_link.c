@@ -493,6 +493,16 @@ job_next(struct region_link *l)
     return j != NULL ? j : queue_take(l, &l->checks, REGION_JOB_CHECK);
 }
 
+/* What an outsider has flushed must cost the region no key. A refused cluster may already have the
+ * clients, so its other deletes travel. */
+static bool
+entry_stays_here(const struct region_link *l, const struct region_entry *e)
+{
+    bool is_refused = (e->options & REGION_OPTION_FLUSH) != 0 && e->stamp < l->refused_until;
+
+    return e->step == REGION_STEP_PREFIX && (e->stamp < l->unlisted_until || is_refused);
+}
+
 void
 region_link_send(struct region_link *l)
 {
@@ -508,7 +518,7 @@ region_link_send(struct region_link *l)
     while ((j = job_next(l)) != NULL) {
         j->is_handed = link_hands_over(l);
         l->is_full |= j->is_handed; /* the gap covers the logouts, and the wait for the others */
-        if ((j->entry.step == REGION_STEP_PREFIX && j->entry.stamp < l->unlisted_until) ||
+        if (entry_stays_here(l, &j->entry) ||
             (j->is_handed && !region_entry_is_delete(&j->entry))) {
             job_end(l, j);
         } else if (j->entry.step == REGION_STEP_WALK && l->context->now < l->walk_at) {

@@ -18,6 +18,8 @@
 #include "settings/region_list.h"
 
 #define REGION_LINK_AWAY   (2 * USEC_PER_SEC) /* longer than a new connection takes */
+/* A region that returns empty seems a second cluster of its name for less than this. */
+#define REGION_LINK_RIVAL  (6 * USEC_PER_SEC)
 /* From the version of a change until it is queued. An as_of is a mark less this. */
 #define REGION_MARK_MARGIN (2 * USEC_PER_SEC)
 
@@ -30,6 +32,13 @@ enum region_job_kind {
     REGION_JOB_LISTED, /* by a comparison */
     REGION_JOB_STATUS,
     REGION_JOB_KINDS,
+};
+
+/* How the link has fared since the last status that had `since`. */
+enum region_contact {
+    REGION_CONTACT_GOOD,
+    REGION_CONTACT_CLOSED, /* it has failed at once, as if the region had ended */
+    REGION_CONTACT_CUT,    /* the region has probably run on, and could not send its changes */
 };
 
 struct region_jobs {
@@ -75,6 +84,7 @@ struct region_link {
     uint64_t deletes_until, sole_until, dropped, reached;
     uint64_t sent_bytes, received_bytes;
     uint64_t listed_bytes; /* of the commands for comparisons, on either side */
+    uint64_t gaps;         /* as in a row */
 
     struct region_status status;    /* the last that was accepted */
     bool is_accepted;               /* commands may go there */
@@ -86,6 +96,8 @@ struct region_link {
     usec_t status_at, ask_at, asked_at;
     uint64_t asked_clock;
     uint64_t unlisted_until; /* the region has not listed this one then, and gets no older flush */
+    uint64_t refused_from;   /* it has taken this cluster for a second one since then; 0: not so */
+    uint64_t refused_until;  /* it has done that for long, and gets no older flush_all */
     uint64_t skewed_until;   /* the versions of earlier changes may mean nothing there */
     uint32_t cluster;        /* the identity in the last status with that name */
     bool has_other_cluster;  /* that has changed; the agent clears it */
@@ -95,6 +107,10 @@ struct region_link {
     usec_t clock_behind;       /* the region's clock, by that status; 0: it is not */
     enum region_state trouble; /* why there is no later status */
     char reason[REGIONS_REASON_MAX];
+
+    uint64_t since, since_clock; /* of the last status that had `since` */
+    enum region_contact contact;
+    struct region_returns returns; /* members pass them on */
 };
 
 /* Stores the context; it must outlive the link. */

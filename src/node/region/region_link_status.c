@@ -5,7 +5,10 @@
  * region stay ahead for a while, and this node's versions follow them, as within a cluster
  * (node/core/clock_skew.h).
  *
- * Tested in t/scenarios/regions_faults.py and t/fuzz/regions.c.
+ * A region that has lost all its data cannot know what it had queued. So the link notes its return,
+ * and how the contact was before. A cut of under a second looks like none.
+ *
+ * Tested in t/scenarios/regions_apart.py, t/scenarios/regions_faults.py and t/fuzz/regions.c.
  */
 #include "base/num.h"
 #include "encoding/sanitize.h"
@@ -19,6 +22,44 @@
 #define ASK_EVERY    (200 * USEC_PER_MSEC)
 #define ASK_REFUSED  USEC_PER_SEC /* later, because the server logs refusals */
 #define REDIAL_AFTER (3 * USEC_PER_SEC)
+#define SILENT_AFTER USEC_PER_SEC       /* beyond a round trip */
+#define UNSENT_AFTER (2 * USEC_PER_SEC) /* reports alone delay `sent` by half a second */
+
+/* Only the first sign of trouble counts, because a region that has ended may be silent later. */
+static void
+contact_break(struct region_link *l)
+{
+    bool was_silent = l->context->now - l->status_at > SILENT_AFTER + l->round_trip;
+
+    if (l->contact == REGION_CONTACT_GOOD) {
+        l->contact = was_silent ? REGION_CONTACT_CUT : REGION_CONTACT_CLOSED;
+    }
+}
+
+/* Call it before the status replaces the last one. `since` also changes when members meet. */
+static void
+return_judge(struct region_link *l, const struct region_status *s)
+{
+    bool is_other = l->since != 0 && s->since != l->since;
+
+    contact_break(l);
+    if (s->since == 0) {
+        return;
+    }
+    if (is_other && (s->since > l->since_clock || l->was_away)) {
+        l->returns.any = l->context->clock;
+        l->returns.after_cut =
+            l->contact == REGION_CONTACT_CUT ? l->returns.any : l->returns.after_cut;
+    }
+    bool is_behind =
+        store_time_of(s->clock) - store_time_of(num_max_u64(s->sent, s->since)) > UNSENT_AFTER;
+    /* The region's own warning would end with its data. */
+    bool warns = (s->notices >> REGION_NOTICE_CUT & 1) != 0;
+
+    l->contact = is_behind || warns ? REGION_CONTACT_CUT : REGION_CONTACT_GOOD;
+    l->since = s->since;
+    l->since_clock = s->clock;
+}
 
 void
 region_link_status_fail(struct region_link *l, enum region_state what, const char *format, ...)
@@ -30,6 +71,8 @@ region_link_status_fail(struct region_link *l, enum region_state what, const cha
     (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
     (void)sanitize_ascii(slice_of(text, strlen(text)), l->reason, sizeof l->reason);
+    contact_break(l);
+    l->contact = what == REGION_REFUSED ? REGION_CONTACT_CUT : l->contact;
     l->trouble = what;
     l->is_accepted &= what != REGION_REFUSED;
 }
@@ -82,8 +125,9 @@ status_accept(struct region_link *l, const struct region_status *s)
     usec_t now = l->context->now;
     uint64_t ahead = s->clock > l->asked_clock ? s->clock - l->asked_clock : 0;
 
-    l->status = *s;
     l->was_away = l->trouble != REGION_UNKNOWN && now - l->status_at > REGION_LINK_AWAY;
+    return_judge(l, s);
+    l->status = *s;
     l->is_accepted = l->has_news = true;
     l->trouble = REGION_UNKNOWN;
     l->status_at = now;
@@ -103,6 +147,16 @@ cluster_note(struct region_link *l, const struct region_status *s)
     l->cluster = s->cluster != 0 || s->wall == 0 ? s->cluster : l->cluster;
 }
 
+static void
+refusal_note(struct region_link *l, bool is_rival)
+{
+    l->refused_from = !is_rival ? 0 : l->refused_from != 0 ? l->refused_from : l->asked_clock;
+    if (is_rival &&
+        store_time_of(l->asked_clock) - store_time_of(l->refused_from) > REGION_LINK_RIVAL) {
+        l->refused_until = l->context->clock;
+    }
+}
+
 /* Returns false if the status is not from that region, or not for this cluster. */
 static bool
 status_fits(struct region_link *l, const struct region_status *s)
@@ -112,6 +166,7 @@ status_fits(struct region_link *l, const struct region_status *s)
     if (s->name[0] == '\0' || (!s->knows_sender && strcmp(s->name, l->region.name) == 0)) {
         l->unlisted_until = l->asked_clock;
     }
+    refusal_note(l, s->is_rival);
     if (s->name[0] == '\0') {
         region_link_status_fail(l, REGION_REFUSED, "a node there lacks the setting regions");
     } else if (strcmp(s->name, own) == 0) {

@@ -328,7 +328,7 @@ mark_move(struct region_marks *m, const struct region_input *in)
         synced = num_min_u64(synced, m->synced_until[i]);
         lowest = lowest_known(lowest, l->status.mark);
         hold = num_min_u64(hold, l->status.hold);
-        unlisted = num_min_u64(unlisted, l->unlisted_until);
+        unlisted = num_min_u64(unlisted, num_max_u64(l->unlisted_until, l->refused_until));
     }
     store_raise(&in->node->regions->unlisted_until, unlisted);
     m->own.mark = advances ? num_max_u64(synced, lowest) : lowest;
@@ -394,6 +394,7 @@ region_marks_status(const struct region_marks *m, const struct region_input *in)
     if (!in->backlog->has_old_member) {
         s.wall = 1; /* regions_status() reads the clock */
         s.cluster = in->link[0].context->cluster;
+        s.since = m->has_begun ? m->own.since : 0;
     }
     /* A member that is away will compare with the mark that it had. */
     s.hold = num_min_u64(m->all.mark != 0 ? m->all.mark : m->own.since,

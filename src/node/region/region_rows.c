@@ -8,7 +8,6 @@
 
 #define BLIP          (2 * USEC_PER_SEC) /* a failover or a restart of a gateway takes as long */
 #define BEHIND        (5 * USEC_PER_SEC)
-#define RIVAL_SHOWN   (6 * USEC_PER_SEC) /* a region that returns empty seems one for a moment */
 #define REPEATS_SHOWN (60 * USEC_PER_SEC)
 
 static enum region_state
@@ -63,33 +62,47 @@ state_of(const struct region_marks *m, const struct region_input *in, unsigned l
     return is_recent && !l->is_full ? REGION_IN_SYNC : REGION_BEHIND;
 }
 
+static unsigned
+notices_of(const struct region_input *in, unsigned link)
+{
+    const struct region_link *l = &in->link[link];
+    unsigned has_returned = region_notices_left(l->returns.any, in->clock) > 0;
+    unsigned was_cut = region_notices_left(l->returns.after_cut, in->clock) > 0;
+
+    if (link == 0) {
+        return region_notices_shown(in->node, in->clock);
+    }
+    return l->status.notices | has_returned << REGION_NOTICE_EMPTY | was_cut << REGION_NOTICE_CUT;
+}
+
 struct regions_row
 region_rows_make(const struct region_marks *m, const struct region_input *in, unsigned link,
                  const struct region_compare *c)
 {
     const struct region_link *l = &in->link[link];
-    unsigned notices = region_notices_shown(in->node, in->clock);
+    uint64_t flushed = region_notices_last(in->node, REGION_NOTICE_FLUSHED);
     struct regions_row row = { .synced_until = m->synced_until[link],
                                .received_until = l->received_until,
                                .queued = region_link_queued(l),
                                .is_full = l->is_full,
-                               .gaps = c->count,
+                               .gaps = l->gaps,
                                .sent_bytes = l->sent_bytes,
                                .received_bytes = l->received_bytes,
                                .sent = num_min_u64(m->all.sent[link], m->all.sent[0]),
                                .checked = m->all.checked[link],
                                .dropped = l->dropped,
                                .cluster = l->cluster,
-                               .notices = link != 0 ? l->status.notices : (uint8_t)notices,
-                               .has_rival =
-                                   l->rival_since != 0 && in->now - l->rival_since > RIVAL_SHOWN };
+                               .notices = (uint8_t)notices_of(in, link),
+                               .flushed_for = region_notices_left(flushed, in->clock),
+                               .has_rival = l->rival_since != 0 &&
+                                            in->now - l->rival_since > REGION_LINK_RIVAL };
 
     memcpy(row.name, l->region.name, sizeof row.name);
     row.state = link != 0 ? state_of(m, in, link, &row) : REGION_IN_SYNC;
     if (row.has_rival && row.reason[0] == '\0') {
         (void)row_say(&row, row.state, "a second cluster with that name is refused");
     }
-    if ((notices >> REGION_NOTICE_FLUSHED & 1) && row.reason[0] == '\0') {
+    if (row.flushed_for > 0 && row.reason[0] == '\0') {
         (void)row_say(&row, row.state, "but its older values miss here, because of a local flush");
     }
     if (row.state == REGION_COMPARING && m->debt == REGION_OWES_NOTHING) {
