@@ -113,7 +113,7 @@ absence_judge(const struct worker *w, const struct store_record *r)
 static void
 notice_raise(const struct worker *w, enum region_notice notice)
 {
-    region_notices_raise(w->node, notice, store_version_at(w->node->store, w->now));
+    regions_raise_notice(w->node, notice, store_version_at(w->node->store, w->now));
 }
 
 /* The other region is about to drop that record. */

@@ -1,5 +1,4 @@
 #include "node/core/region_notices.h"
-#include "node/core/regions.h"
 #include "store/store_replication.h"
 
 #define SHOWN_FOR (3600 * USEC_PER_SEC)
@@ -26,15 +25,13 @@ region_notices_last(const struct node *n, enum region_notice notice)
     return store_region_fact(n->store, STORE_REGION_NOTICE + notice);
 }
 
-void
+bool
 region_notices_raise(const struct node *n, enum region_notice notice, uint64_t version)
 {
     bool is_new = version != 0 && !notice_is_shown(region_notices_last(n, notice), version);
 
     (void)store_raise_region_fact(n->store, STORE_REGION_NOTICE + notice, version);
-    if (is_new) {
-        n->regions->facts.log_at = 0;
-    }
+    return is_new;
 }
 
 unsigned

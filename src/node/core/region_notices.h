@@ -12,8 +12,9 @@
 #include "node/core/node.h"
 #include "types/region.h"
 
-/* Notes that the event has happened in this region at that version; 0 has no effect. */
-void region_notices_raise(const struct node *n, enum region_notice notice, uint64_t version);
+/* Notes that the event has happened in this region at that version; 0 has no effect. Returns true
+ * if the notice was not shown before. */
+bool region_notices_raise(const struct node *n, enum region_notice notice, uint64_t version);
 /* Returns the version of the last such event, or 0. */
 uint64_t region_notices_last(const struct node *n, enum region_notice notice);
 /* Returns for how long an event of that version is still to be shown; 0 for the version 0. */

@@ -218,7 +218,7 @@ regions_take_report(struct node *n, node_id from, struct slice bytes)
     store_lower_region_since(n->store, has_report ? report.since : 0);
     (void)store_raise_region_fact(n->store, STORE_REGION_DELETED, deleted_until);
     for (enum region_notice i = 0; has_report && i < REGION_NOTICES; i++) {
-        region_notices_raise(n, i, report.tail.notice[i]);
+        regions_raise_notice(n, i, report.tail.notice[i]);
     }
     has_report = has_report && report.digest != 0;
     spin_lock(&r->lock);
@@ -285,4 +285,12 @@ regions_marks_are_due(struct node *n, usec_t now)
     }
     n->regions->facts.log_at = now + LOG_EVERY;
     return true;
+}
+
+void
+regions_raise_notice(const struct node *n, enum region_notice notice, uint64_t version)
+{
+    if (region_notices_raise(n, notice, version)) {
+        n->regions->facts.log_at = 0;
+    }
 }

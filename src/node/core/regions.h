@@ -153,3 +153,6 @@ regions_carry(const struct node *n, struct slice key, enum pool_regions way)
 
     return pool != NULL && pool->regions == way;
 }
+
+/* Calls region_notices_raise(), and has a new notice logged at once. */
+void regions_raise_notice(const struct node *n, enum region_notice notice, uint64_t version);

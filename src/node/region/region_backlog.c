@@ -1,6 +1,7 @@
 #include "node/region/region_backlog.h"
 #include "base/num.h"
 #include "node/core/region_notices.h"
+#include "node/core/regions.h"
 #include "store/store_replication.h"
 
 #define SAVE_EVERY (250 * USEC_PER_MSEC)
@@ -164,9 +165,9 @@ predecessor_judge(const struct region_input *in, unsigned i)
     if (l->status_at != 0) {
         if (l->apart_until - l->apart_from > APART_MIN && region_knew_predecessor(in, &l->status)) {
             region_backlog_drop(in, 1u << i);
-            region_notices_raise(in->node, REGION_NOTICE_CUT, in->clock);
+            regions_raise_notice(in->node, REGION_NOTICE_CUT, in->clock);
         } else if (in->backlog->restored_at == 0 && predecessor_was_away(in, &l->status)) {
-            region_notices_raise(in->node, REGION_NOTICE_EMPTY, in->backlog->born);
+            regions_raise_notice(in->node, REGION_NOTICE_EMPTY, in->backlog->born);
         }
         l->apart_from = l->apart_until = 0;
     } else if (l->cluster == 0 && in->backlog->restored_at == 0 && in->backlog->born != 0) {

@@ -1,6 +1,7 @@
 #include "node/region/region_link.h"
 #include "base/num.h"
 #include "node/core/region_notices.h"
+#include "node/core/regions.h"
 #include "proto/region_codec.h"
 #include "store/store_replication.h"
 
@@ -277,7 +278,7 @@ job_take_reply(struct region_link *l, struct region_job *j, enum region_reply_ki
     } else if (kind == REGION_REPLY_ABSENT && judges && j->kind == REGION_JOB_LISTED) {
         job_continue(l, j, REGION_STEP_READ);
     } else if (kind == REGION_REPLY_ABSENT && j->entry.step == REGION_STEP_PREFIX) {
-        region_notices_raise(l->context->node, REGION_NOTICE_FLUSHED, l->context->clock);
+        regions_raise_notice(l->context->node, REGION_NOTICE_FLUSHED, l->context->clock);
         job_end(l, j); /* that region has kept its sessions */
     } else if (kind == REGION_REPLY_OUTDATED && judges) {
         job_continue(l, j, REGION_STEP_DROP);
