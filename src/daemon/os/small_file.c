@@ -1,3 +1,4 @@
+#define _GNU_SOURCE /* mkostemp() */
 #include "daemon/os/small_file.h"
 
 #include <errno.h>
@@ -5,7 +6,11 @@
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
+
+#define TRIES 16 /* of a replacement, while other processes replace the same file */
 
 err_t
 small_file_read(int fd, char *room, size_t size, size_t *ret_len)
@@ -60,20 +65,56 @@ folder_sync(const char *path)
     return error;
 }
 
+/* Replaces the file by way of the temporary name.  Returns 0 or errno. */
+static int
+file_replace(const char *path, const char *name, struct slice text)
+{
+    (void)unlink(name); /* left by an interrupted write */
+    int error = file_write(name, text);
+
+    return error == 0 && rename(name, path) < 0 ? errno : error;
+}
+
 int
 small_file_replace(const char *path, struct slice text)
 {
     char name[PATH_MAX];
+    int error = EEXIST;
 
     if ((size_t)snprintf(name, sizeof name, "%s.new", path) >= sizeof name) {
         return ENAMETOOLONG;
     }
-    (void)unlink(name); /* left by an interrupted write */
-    int error = file_write(name, text);
-
-    error = error == 0 && rename(name, path) < 0 ? errno : error;
+    /* Nodes that share a key file all write it after a rotation, and take each other's name. */
+    for (unsigned i = 0; i < TRIES && (error == EEXIST || error == ENOENT); i++) {
+        error = file_replace(path, name, text);
+    }
     if (error != 0) {
         (void)unlink(name);
     }
+    return error != 0 ? error : folder_sync(dirname(name));
+}
+
+int
+small_file_try(const char *path)
+{
+    char name[PATH_MAX];
+    struct stat st;
+
+    if ((size_t)snprintf(name, sizeof name, "%s.new", path) + sizeof ".XXXXXX" > sizeof name) {
+        return ENAMETOOLONG;
+    }
+    if (lstat(name, &st) == 0 && S_ISDIR(st.st_mode)) {
+        return EISDIR;
+    }
+    /* A name of its own, because another process may be writing to the usual one. */
+    snprintf(name, sizeof name, "%s.new.XXXXXX", path);
+    int fd = mkostemp(name, O_CLOEXEC);
+
+    if (fd < 0) {
+        return errno;
+    }
+    int error = unlink(name) < 0 || fsync(fd) < 0 ? errno : 0;
+
+    (void)close(fd);
     return error != 0 ? error : folder_sync(dirname(name));
 }

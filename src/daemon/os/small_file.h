@@ -12,3 +12,5 @@
 MUST_CHECK err_t small_file_read(int fd, char *room, size_t size, size_t *ret_len);
 /* Replaces a file atomically and durably, with mode 600.  Returns 0 or errno. */
 int small_file_replace(const char *path, struct slice text);
+/* Tests whether small_file_replace() would work, and leaves the file.  Returns 0 or errno. */
+int small_file_try(const char *path);

@@ -141,19 +141,13 @@ ring_reread(const struct keyring_file *k, struct keyring *ret, struct err_detail
 static bool
 file_try(const struct keyring_file *k)
 {
-    struct buf name = { 0 };
-    int error = ENOMEM;
+    int error = small_file_try(k->path);
 
-    if (buf_printf(&name, "%s.new", k->path) && buf_add(&name, "", 1)) {
-        error = small_file_replace(name.ptr, SLICE(""));
-        (void)unlink(name.ptr);
-    }
     if (error != 0) {
         log_line(LOG_LEVEL_WARNING,
                  "cluster_keys: %.150s is not writable: %s; after a key rotation and a restart "
                  "this node cannot rejoin", k->path, strerror(error));
     }
-    buf_free(&name);
     return error == 0;
 }
 

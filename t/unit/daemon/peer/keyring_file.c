@@ -145,6 +145,17 @@ write_fails(bool fails)
     }
 }
 
+Test(keyring_file, trial_write_leaves_the_new_file_of_another_node)
+{
+    struct keyring_file *k = keys_of(ONE "\n", "a");
+
+    file_is(temporary, "that another node is about to rename");
+    keyring_file_try(k);
+    cr_expect(keyring_file_are_saved(k));
+    cr_expect(access(temporary, F_OK) == 0);
+    keyring_file_close(k);
+}
+
 /* The keys have changed, and the file could not: a HUP for the log must not bring the old ones. */
 Test(keyring_file, stale_unwritable_file_is_not_reloaded)
 {
