@@ -53,12 +53,17 @@ enum prefix_measure {
     PREFIX_MEASURES = PREFIX_HOT_SAMPLES + PREFIX_CAUSES
 };
 
+/* From these recent counts on, a prefix gets advice. */
+#define PREFIX_TREE_REDUNDANT 40 /* stores; more than one small stampede has */
+#define PREFIX_TREE_IN_VAIN   10 /* waits */
+
 struct prefix_tree_node {
     double own[PREFIX_MEASURES];                /* without those of longer prefixes */
     uint64_t largest_id[PREFIX_TREE_LARGEST];   /* the caller's names for keys, the largest first */
     uint32_t largest_size[PREFIX_TREE_LARGEST]; /* 0: none */
     uint8_t len;
     char text[KEY_PREFIX_MAX];
+    bool has_new_stores, has_new_waits; /* for the caller: redundant ones, and ones in vain */
     /* Private. */
     uint8_t kind;
     uint16_t parent; /* precedes the node */

@@ -32,12 +32,16 @@ finding_list_append(char *out, size_t size, struct slice text)
 
 /* -- joining ----------------------------------------------------------------------------------- */
 
-/* The link of one node says nothing about that of another, so each keeps its own line. */
+/* The link of one node says nothing about that of another, so each keeps its own line.
+ * So does each prefix of the whole cache; the prefix in the report of one node is an example. */
 static bool
 says_the_same(const struct finding *a, const struct finding *b)
 {
     bool is_link = a->id == FINDING_link_fails || a->id == FINDING_link_relayed;
 
+    if (finding_table[a->id].source == FINDING_MERGED && strcmp(a->prefix, b->prefix) != 0) {
+        return false;
+    }
     return strcmp(a->subject, b->subject) == 0 && a->is_of_gateway == b->is_of_gateway &&
            (!is_link || a->is_of_gateway || strcmp(a->nodes, b->nodes) == 0);
 }

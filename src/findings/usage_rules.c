@@ -11,13 +11,11 @@
 #define FLOOD       0.6 /* of the written bytes */
 #define LARGE       0.3 /* of the used room */
 #define RARELY      0.3 /* hit ratio */
-#define REDUNDANT   40  /* recent stores; more than one small stampede has */
 #define CROWD       4   /* clients that compute a key at once */
 #define OPTION_MAX  (8 + 3 * KEY_PREFIX_MAX)
 #define OPTIONS_MAX 160 /* bytes of a pool's options that a proposed line can repeat */
 #define STEM_MAX    32  /* letters of a proposed name */
 
-#define IN_VAIN         10  /* recent waits */
 #define REFILL_USUAL    0.3 /* seconds */
 #define REFILL_MOST     (POOLS_REFILL_MAX / 1e6)
 #define PREFIX_NAME_MAX (KEY_PREFIX_TEXT_MAX(KEY_PREFIX_MAX) + 2)
@@ -352,7 +350,7 @@ stampede_check(struct finding_list *l, const struct prefix_tree_node *n,
     if (took < refill_of(pool) && bursts > 0) {
         stores *= (own[PREFIX_REFILL_BURSTS] - own[PREFIX_LATE_BURSTS]) / bursts;
     }
-    if (stores < REDUNDANT || clients < CROWD ||
+    if (stores < PREFIX_TREE_REDUNDANT || clients < CROWD ||
         server_rules_has_level(options_of(pool), "quorum")) {
         return false;
     }
@@ -373,7 +371,7 @@ waits_check(struct finding_list *l, const struct prefix_tree_node *n, const stru
     double saved = n->own[PREFIX_WAITS_SAVED];
     char prefix[PREFIX_NAME_MAX];
 
-    if (in_vain >= IN_VAIN && in_vain > saved && refill_of(pool) > 0) {
+    if (in_vain >= PREFIX_TREE_IN_VAIN && in_vain > saved && refill_of(pool) > 0) {
         finding_list_add(
             l, FINDING_prefix_stampede, (uint64_t)fmin(in_vain, UINT32_MAX),
             "refill has lately saved %.0f computations, but %.0f reads waited in vain "

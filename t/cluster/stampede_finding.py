@@ -121,6 +121,27 @@ def advice_stays_while_refill_does_not_help():
         shows(node, too_long, "and the stampedes are still counted")
 
 
+def advice_stays_while_small_stampedes_go_on():
+    with Node(0) as node, node.conn() as conn:
+        def stampedes(rounds):
+            play([node], b"page:1", (("get", CLIENTS), ("set", 6)), rounds)
+            return advice(node)
+
+        assert wait_until(lambda: stampedes(1))
+        for _ in range(3):
+            conn.wait_seconds(7)
+            tap.ok(stampedes(1), "the ageing of the counts does not end it")
+        conn.wait_seconds(31)
+        tap.is_(advice(node), "", "but the end of the stampedes does")
+
+
+def each_prefix_gets_its_advice():
+    with Node(0) as node:
+        for key in b"page:1", b"menu:1", b"list:1":
+            play([node], key, STAMPEDE, 5)
+        tap.is_(sorted(re.findall(r'with "(\w+):"', advice(node))), ["list", "menu", "page"], "all")
+
+
 def waits_in_vain_get_advice():
     with tenants.files("app prefix=app: refill=20ms\n") as f, \
             Node(0, f"--pools-file={f.pools}") as node, node.conn() as one, node.conn() as two:
@@ -179,5 +200,6 @@ def tenant_sees_only_its_own_stampedes():
 if __name__ == "__main__":
     tap.run([only_a_stampede_gets_advice_that_ends_it, proposal_fits_the_key,
              advice_stays_while_refill_does_not_help, waits_in_vain_get_advice,
+             advice_stays_while_small_stampedes_go_on, each_prefix_gets_its_advice,
              other_traffic_neither_hides_nor_feigns_a_stampede,
              stampede_through_gateways_shows_everywhere, tenant_sees_only_its_own_stampedes])

@@ -35,15 +35,42 @@ traffic_clear_locked(struct prefix_traffic *p)
     p->miss_samples[1] = 0;
 }
 
+/* Returns the factor that ages a count of trouble. While the trouble goes on, the count does not
+ * fall below the limit for advice, or the advice would end with each halving. */
+static double
+trouble_factor(double count, double limit, bool goes_on)
+{
+    double least = limit + 0.5; /* the reply rounds the count */
+
+    if (!goes_on || count < limit || count >= 2 * least) {
+        return 0.5;
+    }
+    return count > least ? least / count : 1;
+}
+
+static void
+node_halve(struct prefix_tree_node *n)
+{
+    double stores = trouble_factor(n->own[PREFIX_REDUNDANT] + n->own[PREFIX_REFILL_REDUNDANT],
+                                   PREFIX_TREE_REDUNDANT, n->has_new_stores);
+    double waits =
+        trouble_factor(n->own[PREFIX_WAITS_IN_VAIN], PREFIX_TREE_IN_VAIN, n->has_new_waits);
+
+    for (unsigned m = PREFIX_READS; m < PREFIX_MEASURES; m++) {
+        bool is_of_bursts = m >= PREFIX_BURSTS && m <= PREFIX_BURST_SECONDS;
+        bool is_of_waits = m == PREFIX_WAITS_SAVED || m == PREFIX_WAITS_IN_VAIN;
+        double factor = is_of_bursts ? stores : is_of_waits ? waits : 0.5;
+
+        n->own[m] = n->own[m] > 1e-3 ? n->own[m] * factor : 0;
+    }
+    n->has_new_stores = n->has_new_waits = false;
+}
+
 static void
 traffic_halve_locked(struct prefix_traffic *p)
 {
     for (unsigned i = 0; i < p->tree->count; i++) {
-        for (unsigned m = PREFIX_READS; m < PREFIX_MEASURES; m++) {
-            double *own = &p->tree->node[i].own[m];
-
-            *own = *own > 1e-3 ? *own / 2 : 0;
-        }
+        node_halve(&p->tree->node[i]);
     }
     p->miss_samples[0] = p->miss_samples[0] / 2;
     p->miss_samples[1] = p->miss_samples[1] / 2;
@@ -139,12 +166,14 @@ prefix_traffic_count_at(struct prefix_traffic *p, struct slice prefix,
         traffic_age_locked(p, now);
         p->sampled = now;
 
-        double *own = prefix_tree_of_prefix(p->tree, prefix)->own;
+        struct prefix_tree_node *n = prefix_tree_of_prefix(p->tree, prefix);
 
-        own[PREFIX_SAMPLES]++;
+        n->own[PREFIX_SAMPLES]++;
         for (unsigned m = PREFIX_READS; m < PREFIX_MEASURES; m++) {
-            own[m] += amount[m];
+            n->own[m] += amount[m];
         }
+        n->has_new_stores |= amount[PREFIX_REDUNDANT] + amount[PREFIX_REFILL_REDUNDANT] > 0;
+        n->has_new_waits |= amount[PREFIX_WAITS_IN_VAIN] > 0;
         spin_unlock(&p->lock);
     }
 }
