@@ -304,8 +304,9 @@ server_events_report_ready(struct server *srv)
     bool is_shown = settings_has_cluster(srv->settings) || log_to_journal();
 
     log_line(is_shown ? LOG_LEVEL_NOTICE : LOG_LEVEL_INFO,
-             "node: magpied " MAGPIE_VERSION " serves, %lld threads",
-             (long long)srv->settings->net.threads);
+             "node: magpied " MAGPIE_VERSION " serves, %s%lld thread%s",
+             settings_is_gateway(srv->settings) ? "as a gateway with " : "",
+             (long long)srv->settings->net.threads, srv->settings->net.threads == 1 ? "" : "s");
     systemd_notify("READY=1\nSTATUS=serving");
 }
 

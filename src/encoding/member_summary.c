@@ -59,7 +59,7 @@ member_summary_explain(const char *summary, bool is_gateway)
     static const char *const words[][2] = {
         { "recovering", "it loads its files, and serves no key until then" },
         { "joining", "it looks for the nodes, or copies its share of the keys for the first time" },
-        { "isolated", "it answers clients, but has not found its cluster" },
+        { "isolated", "it answers clients, but has not found its cluster, or that still forms" },
         { "voting", "it is a witness, which holds no keys" },
         { "catching up", "it is back, and copies the writes that it has missed" },
         { "leaving", "other nodes copy its keys, and it serves until they are done" },

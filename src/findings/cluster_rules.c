@@ -1,6 +1,7 @@
 #include "findings/cluster_rules.h"
 #include "encoding/duration.h"
 #include "encoding/member_list.h"
+#include "encoding/stat_lists.h"
 #include "encoding/stat_rows.h"
 #include "types/sync_fault.h"
 
@@ -9,6 +10,10 @@
 #define FRAGILE     0.85 /* of hits; as in the alert MagpieFewHitsSurvive */
 #define ZONE_EXCESS 1.25 /* tolerated ratio of a zone's weight to the share that it can fill */
 #define ZONES_MAX   16U  /* with more, none is compared */
+
+#define CORRECT_SETTING                                                                            \
+    "correct that on the node that differs from the others (for cluster_keys, copy the file of a " \
+    "running member), and restart it"
 
 /* "a, b, c and 2 more".  Starts zeroed. */
 struct names {
@@ -46,6 +51,22 @@ static bool
 is_said(struct slice value)
 {
     return value.len > 0 && !slice_is(value, "-");
+}
+
+/* Returns "ADDRESS why it refuses this node", or nothing if the address is none of these. */
+static struct slice
+refusal_of(struct slice head, struct slice addresses)
+{
+    struct slice refusal = stat_rows_find(head, "refusal");
+    struct slice rest = refusal;
+    struct slice address = slice_take(&rest, ' ');
+
+    while (addresses.len > 0) {
+        if (slice_eq(stat_lists_next(&addresses), address)) {
+            return refusal;
+        }
+    }
+    return SLICE("");
 }
 
 /* -- settings ---------------------------------------------------------------------------------- */
@@ -133,6 +154,8 @@ member_is_away(const struct listed_member *m)
 static void
 member_check_down(struct finding_list *l, const struct listed_member *m, struct slice head)
 {
+    struct slice refusal = refusal_of(head, member_list_value(m, "cluster"));
+    bool refuses = refusal.len > 0;
     enum finding_id id = FINDING_dead;
     char time[DURATION_MAX];
 
@@ -144,8 +167,10 @@ member_check_down(struct finding_list *l, const struct listed_member *m, struct 
         id = FINDING_dead_or_cut_off;
     }
     if (id != FINDING_stopped || is_said(member_list_value(m, "place"))) {
-        finding_list_add(l, id, 0, "%.*s\t%s", FINDING_LIST_ARG(m->name),
-                         duration_of_seconds(stat_rows_real(member_list_value(m, "since")), time));
+        finding_list_add(l, id, refuses, "%.*s\t%s%s%.*s%s", FINDING_LIST_ARG(m->name),
+                         duration_of_seconds(stat_rows_real(member_list_value(m, "since")), time),
+                         refuses ? ", and " : "", FINDING_LIST_ARG(refusal),
+                         refuses ? "; correct that first" : "");
     }
 }
 
@@ -350,10 +375,55 @@ missing_seeds_check(struct finding_list *l, struct slice head)
     struct slice missing = stat_rows_find(head, "missing_seeds");
     bool are_needed =
         stat_rows_says(head, "lacks_seeds", "yes") || stat_rows_says(head, "seeds", "stale");
+    struct slice refusal = refusal_of(head, missing);
 
-    if (missing.len > 0 && stat_rows_says(head, "isolated", "no")) {
-        finding_list_add(l, are_needed ? FINDING_seeds_missing : FINDING_seeds_unused, 0, "%.*s",
+    if (missing.len == 0 || !stat_rows_says(head, "isolated", "no")) {
+        return;
+    }
+    if (refusal.len > 0) {
+        finding_list_add(l, are_needed ? FINDING_seeds_missing : FINDING_seeds_unused, 1,
+                         "%.*s%sand %.*s\t" CORRECT_SETTING, FINDING_LIST_ARG(missing),
+                         are_needed ? ", " : "\t", FINDING_LIST_ARG(refusal));
+    } else if (are_needed) {
+        finding_list_add(l, FINDING_seeds_missing, 0,
+                         "%.*s\tstart the nodes at these addresses of the setting join, or repair "
+                         "the network",
                          FINDING_LIST_ARG(missing));
+    } else {
+        finding_list_add(l, FINDING_seeds_unused, 0,
+                         "%.*s\twhere none has answered so far\tstart it, and open its cluster "
+                         "port for TCP and UDP",
+                         FINDING_LIST_ARG(missing));
+    }
+}
+
+/* A node that is refused waits without limit, so it does not count as one that still joins. */
+static void
+isolation_check(struct finding_list *l, struct slice head)
+{
+    struct slice missing = stat_rows_find(head, "missing_seeds");
+    struct slice refusal = stat_rows_find(head, "refusal");
+    bool is_isolated = stat_rows_says(head, "isolated", "yes");
+    bool is_joining = stat_rows_says(head, "phase", "joining") || cluster_rules_awaits_calls(head);
+    bool is_alone = stat_rows_number(head, "alive") <= 1;
+
+    if (refusal.len > 0 && is_alone && (is_isolated || is_joining)) {
+        finding_list_add(l, FINDING_isolated, 2,
+                         "the node cannot join the cluster, because %.*s\t" CORRECT_SETTING,
+                         FINDING_LIST_ARG(refusal));
+    } else if (is_joining) {
+        finding_list_add_if(l, FINDING_joining, true);
+    } else if (is_isolated && !is_alone && stat_rows_says(head, "lacks_seeds", "no")) {
+        finding_list_add(l, FINDING_isolated, 0,
+                         "the nodes have met, but have not formed one cluster yet\twait; if this "
+                         "lasts, open the cluster port for UDP as well as TCP");
+    } else if (is_isolated) {
+        finding_list_add(l, FINDING_isolated, 1,
+                         "the cluster has not been found%s%.*s\tstart the nodes that the setting "
+                         "join names, and check the name server, cluster_name and the cluster "
+                         "port (TCP and UDP); if they are gone for good, put the nodes that exist "
+                         "into join",
+                         missing.len > 0 ? ": no answer from " : "", FINDING_LIST_ARG(missing));
     }
 }
 
@@ -382,10 +452,6 @@ static void
 node_check(struct finding_list *l, const struct survey *s)
 {
     enum finding_id quorum = cluster_rules_quorum(s->head);
-    bool is_isolated = stat_rows_says(s->head, "isolated", "yes");
-    bool is_joining =
-        stat_rows_says(s->head, "phase", "joining") || cluster_rules_awaits_calls(s->head);
-    struct slice missing = stat_rows_find(s->head, "missing_seeds");
 
     if (quorum == FINDING_quorum_resyncs || quorum == FINDING_quorum_orphaned) {
         /* Absent nodes are needed, unless those that resync will be a majority of all keys. */
@@ -403,11 +469,7 @@ node_check(struct finding_list *l, const struct survey *s)
     /* A node that is away has other keys until it is back. */
     finding_list_add_if(l, FINDING_keys_differ,
                         s->away == 0 && stat_rows_number(s->head, "keys_behind") > 0);
-    if (is_isolated && !is_joining) {
-        finding_list_add(l, FINDING_isolated, 0, "%s%.*s",
-                         missing.len > 0 ? ": no answer from " : "", FINDING_LIST_ARG(missing));
-    }
-    finding_list_add_if(l, FINDING_joining, is_joining);
+    isolation_check(l, s->head);
     finding_list_add_if(l, FINDING_resyncing, stat_rows_says(s->head, "copying", "yes"));
     finding_list_add_if(l, FINDING_versions_differ, s->has_other_release);
     finding_list_add_if(l, FINDING_two_replicas,

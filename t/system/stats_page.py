@@ -31,7 +31,7 @@ NEED_TLS = {"ssl_new_sessions", "ssl_handshake_errors", "ssl_proto_errors",
             "time_since_server_cert_refresh"}
 NEED_FAULT = {  # t/integration/findings.py
     "problem", "critical_zone", "ID:crashes", "ID:last_crash", "certificate_ends",
-    "certificate_begins", "pending_settings", "missing_seeds"}
+    "certificate_begins", "pending_settings", "missing_seeds", "refusal"}
 NEED_GATEWAY_OR_DELAY = {  # t/cluster/apps.py
     "client_N:address", "client_N:via", "client_N:rate", "client_N:byte_rate", "delay_N:name",
     "delay_N:cause", "delay_N:longest_us", 'magpie_app_delay_seconds{peer="NAME",cause="CAUSE"}'}

@@ -373,13 +373,15 @@ round_warn(const struct round *r, struct json *j)
 {
     struct slice asking = settings_text_find_asking(r->poll.cluster);
     struct slice missing = stat_rows_find(r->poll.cluster, "missing_seeds");
-    char text[MEMBER_POLL_NAME_MAX + 100];
+    struct slice refusal = stat_rows_find(r->poll.cluster, "refusal");
+    char text[MEMBER_POLL_NAME_MAX + 400];
     size_t count = 0;
 
     if (missing.len > 0) {
         snprintf(text, sizeof text,
-                 "a node is missing: the setting join names %.*s, where none has answered so far",
-                 (int)missing.len, missing.ptr);
+                 "a node is missing: the setting join names %.*s, %s%.*s", (int)missing.len,
+                 missing.ptr, refusal.len > 0 ? "and " : "where none has answered so far",
+                 (int)refusal.len, refusal.len > 0 ? refusal.ptr : "");
         warning_say(j, &count, text);
     }
     if (asking.len > 0) {

@@ -86,15 +86,26 @@ cluster_io_hurry(struct cluster_io *g)
     wake_at(g, 0);
 }
 
+static bool
+node_has_items(const struct node *n)
+{
+    struct metrics_sum sum;
+
+    node_metrics(n, &sum);
+    return sum.value[M_CURR_ITEMS] > 0;
+}
+
 static void
 event_report(struct cluster_io *g, const struct membership_event *e)
 {
     struct node *n = g->config.node;
     usec_t now = g->config.loop->now;
     struct watch_from here = { n->watches, &n->shared, node_time(n, now) };
+    bool is_empty =
+        (e->kind == MEMBERSHIP_MERGED || e->kind == MEMBERSHIP_COMPARES) && !node_has_items(n);
 
-    cluster_log_event(g->membership, e);
-    cluster_log_comparison(&g->reasons, e, now);
+    cluster_log_event(g->membership, e, is_empty);
+    cluster_log_comparison(&g->reasons, e, is_empty, now);
     cluster_log_tell(g->membership, &here, e);
     cluster_log_keep(g->membership, n->history, e);
     if (e->kind == MEMBERSHIP_MEMBER && e->change == SWIM_CONFLICT) {
@@ -118,6 +129,7 @@ findings_follow(struct cluster_io *g)
     }
     n->config.has_unsaved_seeds = g->added != NULL && atomic_load(&n->seeds) != JOIN_OK &&
                                   membership_view(g->membership)->count > 1;
+    cluster_io_review_refusal(g);
     own_findings_set(n, FINDING_no_other_seed, membership_depends_on_calls(g->membership));
 }
 

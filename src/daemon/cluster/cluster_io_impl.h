@@ -50,6 +50,7 @@ struct cluster_io {
     unsigned                   guards; /* node.cluster_guards, as the workers know them */
     bool                       is_up, leaves, has_left, has_exited;
     bool                       is_alone; /* logged; no node has joined since */
+    struct addr                refuser; /* that node.refusal names; port 0: none */
     usec_t                     refresh_next; /* of seeds */
     /* Separate log rate limits, so that unreachable nodes do not hide misconfigured ones. */
     usec_t                     odd_next, fail_next, wrong_next, shut_next;
@@ -88,6 +89,8 @@ const char *cluster_io_failure_text(const struct view *v, const struct cluster_c
 /* Returns the problem that a gateway's failed push/pull shows; RPL_GATEWAY_LOST if the node may be
  * down. */
 enum reply_code cluster_io_failure_reply(const struct cluster_conns_result *r);
+/* Withdraws node.refusal once a live member has its address. */
+void cluster_io_review_refusal(struct cluster_io *g);
 extern const struct cluster_conns_ops cluster_io_tcp_ops;
 
 /* cluster_io_events.c.  Passes new addresses of the seeds on. */

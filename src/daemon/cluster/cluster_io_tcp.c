@@ -20,6 +20,7 @@
 #include "node/core/worker.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -349,6 +350,58 @@ is_shut_out(const struct cluster_conns_result *r)
                : r->end == CLUSTER_CONNS_REFUSED && r->hello.verdict == PEER_PLAIN;
 }
 
+/* True if a call will fail in the same way until a setting or a program changes. */
+static bool
+is_refused_for_good(const struct cluster_conns_result *r)
+{
+    if (r->end == CLUSTER_CONNS_REFUSED) {
+        return r->hello.verdict != PEER_BUSY && r->hello.verdict != PEER_SELF;
+    }
+    return is_shut_out(r) || r->end == CLUSTER_CONNS_FOREIGN;
+}
+
+/* Publishes that an address refuses this node.  why: NULL if it no longer does. */
+static void
+refusal_set(struct cluster_io *g, const struct addr *addr, const char *why)
+{
+    struct node *n = g->config.node;
+    char text[sizeof n->refusal] = "", place[ADDR_TEXT_MAX];
+
+    if (why != NULL) {
+        snprintf(text, sizeof text, "%s %s", addr_print(addr, place), why);
+    } else if (memcmp(addr, &g->refuser, sizeof *addr) != 0) {
+        return;
+    }
+    g->refuser = why != NULL ? *addr : (struct addr){ .port = 0 };
+    spin_lock(&n->config.lock);
+    memcpy(n->refusal, text, sizeof text);
+    spin_unlock(&n->config.lock);
+}
+
+void
+cluster_io_review_refusal(struct cluster_io *g)
+{
+    const struct view *v = membership_view(g->membership);
+
+    for (uint16_t i = 0; g->refuser.port != 0 && i < v->count; i++) {
+        if (v->node[i].state == MEMBER_ALIVE) {
+            refusal_set(g, &v->node[i].info.addr, NULL);
+        }
+    }
+}
+
+/* Says what the node does after a failed push/pull. */
+static const char *
+consequence_text(const struct cluster_io *g)
+{
+    if (!membership_is_locked_out(g->membership)) {
+        return "retrying";
+    }
+    return g->settings->disk.data_dir[0] != '\0'
+               ? "waiting without serving, data_dir is kept"
+               : "waiting without serving until another node accepts this one";
+}
+
 /* Returns the node that has answered a call, which may be this process; 0: none. */
 static node_id
 answerer_of(const struct cluster_io *g, const struct cluster_conns_result *r)
@@ -375,6 +428,10 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
         } else {
             membership_call_ended(g->membership, &r->addr, answerer_of(g, r));
         }
+        refusal_set(g, &r->addr,
+                    is_refused_for_good(r)
+                        ? cluster_io_failure_text(membership_view(g->membership), r)
+                        : NULL);
         cluster_io_hurry(g); /* this may run within cluster_io_apply() */
     }
     if (r->end == CLUSTER_CONNS_DONE) {
@@ -407,10 +464,7 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
         log_line(failed ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING,
                  "cluster: cannot exchange state with %s: %s%s; %s",
                  addr_print(&r->addr, place), r->end == CLUSTER_CONNS_FAILED ? "" : "it ",
-                 cluster_io_failure_text(membership_view(g->membership), r),
-                 membership_is_locked_out(g->membership)
-                     ? "waiting without serving, data_dir is kept"
-                     : "retrying");
+                 cluster_io_failure_text(membership_view(g->membership), r), consequence_text(g));
     }
     if (g->seeds != NULL && g->config.loop->now >= g->refresh_next) {
         g->refresh_next = g->config.loop->now + USEC_PER_SEC;

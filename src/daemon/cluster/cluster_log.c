@@ -330,7 +330,7 @@ quorum_log(const struct membership *c, const struct membership_event *n)
 }
 
 static void
-votes_log(const struct membership_event *n)
+votes_log(const struct membership_event *n, bool is_empty)
 {
     if (n->kind == MEMBERSHIP_STALLED) {
         log_line(LOG_LEVEL_WARNING, "cluster: the nodes are alive, but their votes on a change of "
@@ -341,6 +341,9 @@ votes_log(const struct membership_event *n)
     } else if (n->kind == MEMBERSHIP_MERGED && n->on) {
         log_line(LOG_LEVEL_WARNING, "cluster: joins a cluster with pools, and drops its values: "
                  "without pools_file, it has let every login write every key");
+    } else if (n->kind == MEMBERSHIP_MERGED && is_empty) {
+        log_line(LOG_LEVEL_NOTICE, "cluster: met a larger or older cluster, as is normal when "
+                 "nodes start; joining it");
     } else if (n->kind == MEMBERSHIP_MERGED) {
         log_line(LOG_LEVEL_NOTICE, "cluster: met a larger or older cluster; this node joins it "
                  "with its records");
@@ -476,7 +479,7 @@ reach_log(const struct membership_event *n)
 }
 
 void
-cluster_log_event(const struct membership *c, const struct membership_event *n)
+cluster_log_event(const struct membership *c, const struct membership_event *n, bool is_empty)
 {
     switch (n->kind) {
     case MEMBERSHIP_MEMBER:
@@ -504,7 +507,7 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
     case MEMBERSHIP_STALLED:
     case MEMBERSHIP_SLOW_DISK:
     case MEMBERSHIP_MERGED:
-        votes_log(n);
+        votes_log(n, is_empty);
         return;
     case MEMBERSHIP_OUTAGE:
     case MEMBERSHIP_AWAITS:
@@ -540,16 +543,16 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
 
 void
 cluster_log_comparison(struct cluster_log_reasons *last, const struct membership_event *n,
-                       usec_t now)
+                       bool is_empty, usec_t now)
 {
     enum membership_reason reason = (enum membership_reason)n->change;
 
-    if (n->kind != MEMBERSHIP_COMPARES || now < last->next[reason]) {
+    if (n->kind != MEMBERSHIP_COMPARES || now < last->next[is_empty][reason]) {
         return;
     }
-    last->next[reason] = now + REASON_EVERY;
+    last->next[is_empty][reason] = now + REASON_EVERY;
     /* The ring entry of a resync has its own line. */
-    log_line(reason == REASON_RESYNC ? LOG_LEVEL_INFO : LOG_LEVEL_NOTICE,
+    log_line(reason == REASON_RESYNC || is_empty ? LOG_LEVEL_INFO : LOG_LEVEL_NOTICE,
              "cluster: comparing replicas with their primaries, %s; clients are served meanwhile",
              membership_anti_entropy_reason_text(reason));
 }

@@ -7,8 +7,8 @@
 #include "membership/membership.h"
 #include "node/stats/watch.h"
 
-/* Logs at most one line for the event. */
-void cluster_log_event(const struct membership *c, const struct membership_event *n);
+/* Logs at most one line for the event.  is_empty: the node has no items to lose. */
+void cluster_log_event(const struct membership *c, const struct membership_event *n, bool is_empty);
 /* Sends member and ring events to watchers of "sysevents". */
 void cluster_log_tell(const struct membership *c, const struct watch_from *f,
                       const struct membership_event *n);
@@ -24,11 +24,12 @@ void cluster_log_dead_members(struct cluster_log_dead *last, const struct view *
 
 /* When each reason may be logged again.  Starts zeroed. */
 struct cluster_log_reasons {
-    usec_t next[MEMBERSHIP_REASONS];
+    usec_t next[2][MEMBERSHIP_REASONS]; /* [1]: while the node is empty */
 };
-/* Logs the reason of a MEMBERSHIP_COMPARES, at most once a minute. Ignores other events. */
+/* Logs the reason of a MEMBERSHIP_COMPARES, at most once a minute. Ignores other events.
+ * The line of an empty node needs -v, because each first start has several. */
 void cluster_log_comparison(struct cluster_log_reasons *last, const struct membership_event *n,
-                            usec_t now);
+                            bool is_empty, usec_t now);
 
 struct history;
 /* Records a change of a member or of its ring entry for "stats history". */

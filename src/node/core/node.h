@@ -189,6 +189,7 @@ struct node {
                                          consumer frees it */
     _Atomic unsigned      seeds;      /* enum cluster_join */
     char                  missing_seeds[128]; /* that have never answered; under config.lock */
+    char                  refusal[192];       /* as in "stats cluster"; under config.lock */
     _Atomic unsigned      no_udp_count; /* live members from which no datagram arrives */
     _Atomic node_id       no_udp_first; /* the lowest of them */
     struct node_keys      keys;

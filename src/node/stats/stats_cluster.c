@@ -230,10 +230,11 @@ cluster_emit_totals(struct stats_sink *s, const struct view *v)
     const char *problem = problem_text(n), *zone = quorum_status_critical_zone(v);
     int64_t in_state[MEMBER_LEFT + 1] = { 0 }, acting = 0, superseded = 0;
     struct metrics_sum counts;
-    char missing_seeds[sizeof n->missing_seeds];
+    char missing_seeds[sizeof n->missing_seeds], refusal[sizeof n->refusal];
 
     spin_lock(&n->config.lock);
     memcpy(missing_seeds, n->missing_seeds, sizeof missing_seeds);
+    memcpy(refusal, n->refusal, sizeof refusal);
     spin_unlock(&n->config.lock);
     for (uint16_t i = 0; i < v->count; i++) {
         in_state[v->node[i].state] += view_is_member(v, i);
