@@ -1,12 +1,15 @@
 #!/usr/bin/python3
 """Tests that the tools agree about "in sync", and name a node's state and fullness plainly."""
 
+import fcntl
 import json
 import os
 import pathlib
 import re
+import struct
 import subprocess
 import sys
+import termios
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -28,8 +31,9 @@ def verdicts(server):
             b"\nmagpie_cluster_in_sync 1" in web.ask(server, "GET", "/metrics")[2]}
 
 
-def on_terminal(server, *words):
+def on_terminal(server, *words, columns=0):
     ours, theirs = os.openpty()
+    fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 0, columns, 0, 0))
     subprocess.run([CTL, "-s", f"127.0.0.1:{server.port}", *words], stdout=theirs, check=True,
                    env={**os.environ, "NO_COLOR": "1"})
     os.write(theirs, b"\0")
@@ -50,6 +54,7 @@ def dead_node_outside_the_ring_has_one_verdict():
             tap.ok(wait_until(server.has_settled, AGREE), "the replicas are back")
             tap.is_(verdicts(server), {False}, "all say no")
             tap.is_(server.cluster()["in_sync"], "all", "programs wait for this row after a death")
+            tap.ok("each key is stored on 2 nodes" in server.ctl("status")[1], "status says so")
         text = on_terminal(gateway, "nodes")
         tap.is_(re.findall(r"^n\d +([a-z ]+?) +\d", text, re.M), ["serving", "serving", "dead"],
                 "one state on a terminal", text)
@@ -93,6 +98,28 @@ def isolated_node_is_called_so_everywhere():
         with Node(1, "--node-id=b", "--cluster=yes", f"--cluster-port={seed}"):
             tap.ok(wait_until(lambda: set(states(node).values()) == {"serving"}, AGREE), "serving",
                    states(node))
+
+
+def terminal_has_plain_words_that_fit():
+    with Cluster(3, "-t", "1", node_id="n%d") as c, c.gateway("--node-id=g") as gateway:
+        tap.ok(c.node(0).logs("serves, 1 thread\n") and gateway.logs("as a gateway"), "the logs")
+        tap.ok(not any("comparing" in node.stderr() for node in c.nodes), "of empty nodes")
+        tap.ok(", gateway g" in on_terminal(gateway, "status"), "a gateway is no node")
+        c.kill(2)
+        c.agree()
+        text = on_terminal(c.node(0), "status", columns=60)
+        tap.ok(max(map(len, text.splitlines())) <= 60 and "[warning: dead]" in text, "fits", text)
+        tap.ok("1 thread\r" in text and "0 stored, memory 0" in text, "plural and nouns", text)
+        text = on_terminal(c.node(0), "nodes")
+        tap.ok(re.search(r"(?m)^n2 +dead [^%]*$", text), "a dead node has no share", text)
+
+
+def status_counts_a_node_that_dies_meanwhile():
+    with Cluster(3) as c:
+        c.pause(2)
+        text = c.node(0).ctl("status")[1]
+        tap.ok("3 of 3 nodes alive" not in text or "\ndead " not in text, "one answer", text)
+        c.resume(2)
 
 
 def terminal_dashboard_and_manual_have_the_same_states():
@@ -140,4 +167,5 @@ if __name__ == "__main__":
     program_exists()
     tap.run([dead_node_outside_the_ring_has_one_verdict, node_that_evicts_is_full,
              node_that_evicts_from_flash_is_full, isolated_node_is_called_so_everywhere,
+             terminal_has_plain_words_that_fit, status_counts_a_node_that_dies_meanwhile,
              terminal_dashboard_and_manual_have_the_same_states])

@@ -1,5 +1,6 @@
 #include "ctl/cli/output.h"
 #include "ctl/cli/text_table.h"
+#include <stdint.h>
 #include <stdio.h>
 
 void
@@ -36,6 +37,43 @@ output_plain(struct slice text)
 {
     if (text.len > 0) { /* ptr may be NULL, which fwrite() does not allow */
         fwrite(text.ptr, 1, text.len, stdout);
+    }
+}
+
+/* Returns how many bytes of the line fit.  Keeps a long word, and text in brackets, whole. */
+static size_t
+line_fit(struct slice line, size_t from, size_t room)
+{
+    size_t fit = 0;
+    bool is_in_brackets = false;
+
+    for (size_t i = from; line.len > room && i < line.len && (i <= room || fit == 0); i++) {
+        is_in_brackets = line.ptr[i] == '[' || (is_in_brackets && line.ptr[i] != ']');
+        if (i > from && line.ptr[i] == ' ' && line.ptr[i - 1] != ' ' && !is_in_brackets) {
+            fit = i;
+        }
+    }
+    return fit > 0 ? fit : line.len;
+}
+
+void
+output_wrapped(struct slice text, size_t indent)
+{
+    size_t room = text_table_room();
+
+    room = room > 2 * indent ? room : SIZE_MAX;
+    while (text.len > 0) {
+        struct slice line = slice_take(&text, '\n');
+
+        for (size_t margin = 0; margin == 0 || line.len > 0; margin = indent) {
+            size_t fit = line_fit(line, indent - margin, room - margin);
+
+            printf("%*s%.*s\n", (int)margin, "", (int)fit, line.ptr);
+            while (fit < line.len && line.ptr[fit] == ' ') {
+                fit++;
+            }
+            line = slice_from(line, fit);
+        }
     }
 }
 

@@ -25,5 +25,8 @@ MUST_CHECK err_t output_end_to(struct output *s, FILE *out, struct err_detail *d
 
 /* Prints the text unchanged. */
 void output_plain(struct slice text);
+/* Prints lines.  On a terminal, breaks long ones between words, and indents their rest.
+ * indent: 1 or more. */
+void output_wrapped(struct slice text, size_t indent);
 /* Prints a table as text. */
 MUST_CHECK err_t output_list(const struct text_table *t, struct err_detail *d);

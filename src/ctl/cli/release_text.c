@@ -24,12 +24,12 @@ release_next(struct slice *rest, struct slice *ret_name, struct slice *ret_relea
 
 /* Prints one line with as many of the members that run this version as fit. */
 static void
-release_print(struct slice rows, struct slice wanted)
+release_print(FILE *out, struct slice rows, struct slice wanted)
 {
     struct slice name, release;
     size_t width = 13 + wanted.len, shown = 0, more = 0;
 
-    printf("nodes        %.*s", (int)wanted.len, wanted.ptr);
+    fprintf(out, "nodes        %.*s", (int)wanted.len, wanted.ptr);
     while (release_next(&rows, &name, &release)) {
         if (!slice_eq(release, wanted)) {
             continue;
@@ -38,17 +38,17 @@ release_print(struct slice rows, struct slice wanted)
         if (shown > 0 && width > NAMES_WIDTH) {
             more++;
         } else {
-            printf("%s%.*s", shown++ > 0 ? ", " : " on ", (int)name.len, name.ptr);
+            fprintf(out, "%s%.*s", shown++ > 0 ? ", " : " on ", (int)name.len, name.ptr);
         }
     }
     if (more > 0) {
-        printf(" and %zu more", more);
+        fprintf(out, " and %zu more", more);
     }
-    putchar('\n');
+    fputc('\n', out);
 }
 
 void
-release_text_print(struct slice rows)
+release_text_print(FILE *out, struct slice rows)
 {
     struct slice rest = rows, name, release, seen[RELEASES_MAX];
     size_t count = 0;
@@ -61,7 +61,7 @@ release_text_print(struct slice rows)
         }
         if (i == count) {
             seen[count++] = release;
-            release_print(rows, release);
+            release_print(out, rows, release);
         }
     }
 }

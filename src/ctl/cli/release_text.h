@@ -6,8 +6,9 @@
 #pragma once
 #include "base/slice.h"
 #include "ctl/cli/output.h"
+#include <stdio.h>
 
 /* Prints a line for each version in the cluster. */
-void release_text_print(struct slice rows);
+void release_text_print(FILE *out, struct slice rows);
 /* Adds the member "versions" to the JSON object. */
 void release_text_say(struct output *s, struct slice rows);

@@ -17,14 +17,15 @@ vote_text(struct slice cluster, const struct listed_member *witness)
 }
 
 void
-voters_text_print(struct slice cluster)
+voters_text_print(FILE *out, struct slice cluster)
 {
     struct slice rest = cluster;
     struct listed_member m;
 
     while (member_list_next(&rest, &m)) {
         if (member_list_is_witness(&m) && !member_list_is_down(&m)) {
-            printf("witness      %.*s %s\n", (int)m.name.len, m.name.ptr, vote_text(cluster, &m));
+            fprintf(out, "witness      %.*s %s\n", (int)m.name.len, m.name.ptr,
+                    vote_text(cluster, &m));
         }
     }
 }

@@ -5,6 +5,7 @@
  */
 #pragma once
 #include "base/slice.h"
+#include <stdio.h>
 
 /* Prints the lines of "status", if any. cluster: the rows of "stats cluster". */
-void voters_text_print(struct slice cluster);
+void voters_text_print(FILE *out, struct slice cluster);

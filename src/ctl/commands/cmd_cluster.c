@@ -98,6 +98,9 @@ node_add(struct text_table *t, const struct listed_member *m, const char *summar
             text_table_addf(t, "%s", summary);
         } else if (!is_json && strcmp(column, "state") == 0 && member_list_is_superseded(m)) {
             text_table_add(t, SLICE("superseded"));
+        } else if (strstr(column, "share") && member_list_is_down(m) &&
+                   state_text_is_shown(is_json)) {
+            text_table_add(t, SLICE("-")); /* it serves nothing, although the ring still has it */
         } else {
             text_table_add(t, member_cell(strstr(column, "share") ? &in_ring : m, column));
         }

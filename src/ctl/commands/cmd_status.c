@@ -11,19 +11,22 @@
 #include "ctl/cli/settings_text.h"
 #include "ctl/cli/sizing_text.h"
 #include "ctl/cli/stat_query.h"
-#include "ctl/cli/state_text.h"
 #include "ctl/cli/stat_sample.h"
+#include "ctl/cli/state_text.h"
 #include "ctl/cli/verdict_poll.h"
 #include "ctl/cli/voters_text.h"
 #include "ctl/commands/commands.h"
-#include "types/sync_fault.h"
 #include "encoding/duration.h"
 #include "encoding/member_list.h"
 #include "encoding/stat_json.h"
 #include "findings/finding_text.h"
+#include "types/sync_fault.h"
 #include <stdio.h>
+#include <stdlib.h>
 
-#define MIB (1024.0 * 1024.0)
+#define MIB     (1024.0 * 1024.0)
+#define INDENT  13 /* columns of a label */
+#define REPEATS 2  /* of the findings, while members change */
 
 static double
 percent(uint64_t part, uint64_t whole)
@@ -33,82 +36,87 @@ percent(uint64_t part, uint64_t whole)
 
 /* self: the rows of "stats node". */
 static void
-status_print_server(const char *place, struct slice rows, struct slice self)
+status_print_server(FILE *out, const char *place, struct slice rows, struct slice self,
+                    bool is_gateway)
 {
     struct slice name = stat_rows_find(self, "name"), version = stat_rows_find(rows, "version");
     struct slice release = stat_rows_find(self, "magpie_version");
 
-    printf("server       %s", place);
+    fprintf(out, "server       %s", place);
     if (name.len > 0 && !slice_is(name, "-") && !slice_is(name, place)) {
-        printf(", node %.*s", (int)name.len, name.ptr);
+        fprintf(out, ", %s %.*s", is_gateway && state_text_is_shown(false) ? "gateway" : "node",
+                (int)name.len, name.ptr);
     }
-    fputs("\nversion      ", stdout);
+    fputs("\nversion      ", out);
     if (release.len > 0) {
-        printf("Magpie %.*s, compatible with memcached ", (int)release.len, release.ptr);
+        fprintf(out, "Magpie %.*s, compatible with memcached ", (int)release.len, release.ptr);
     }
-    printf("%.*s\n", (int)version.len, version.ptr);
+    fprintf(out, "%.*s\n", (int)version.len, version.ptr);
 }
 
 static void
-status_print_items(struct slice rows, struct slice self)
+status_print_items(FILE *out, struct slice rows, struct slice self)
 {
     uint64_t bytes = stat_query_number(rows, "bytes"),
              limit = stat_query_number(rows, "limit_maxbytes");
     uint64_t gets = stat_query_number(rows, "cmd_get");
+    bool is_shown = state_text_is_shown(false);
 
-    printf("items        %llu, %.1f of %.0f MiB (%.1f %% full), %llu evicted\n",
-           (unsigned long long)stat_query_number(rows, "curr_items"), (double)bytes / MIB,
-           (double)limit / MIB, 100 * stat_sample_used(rows, self),
-           (unsigned long long)stat_query_number(rows, "evictions"));
-    printf("requests     %llu gets (%.2f %% hits), %llu sets\n", (unsigned long long)gets,
-           percent(stat_query_number(rows, "get_hits"), gets),
-           (unsigned long long)stat_query_number(rows, "cmd_set"));
+    fprintf(out, "items        %llu%s %.1f of %.0f MiB (%.1f %% full), %llu evicted\n",
+            (unsigned long long)stat_query_number(rows, "curr_items"),
+            is_shown ? " stored, memory" : ",", (double)bytes / MIB, (double)limit / MIB,
+            100 * stat_sample_used(rows, self),
+            (unsigned long long)stat_query_number(rows, "evictions"));
+    fprintf(out, "requests     %llu gets (%.2f %% hits), %llu sets\n", (unsigned long long)gets,
+            percent(stat_query_number(rows, "get_hits"), gets),
+            (unsigned long long)stat_query_number(rows, "cmd_set"));
 }
 
 /* A gateway has no items, and the primaries count its requests. cluster: its "stats cluster". */
 static void
-status_print_gateway(struct slice cluster)
+status_print_gateway(FILE *out, struct slice cluster)
 {
     struct slice problem = stat_rows_find(cluster, "problem");
     bool is_ready = slice_is(stat_rows_find(cluster, "ready"), "yes");
     uint64_t failed =
         stat_query_number(cluster, "forward_misses") + stat_query_number(cluster, "forward_errors");
 
-    printf("gateway      %llu commands forwarded, %llu failed%s\n",
-           (unsigned long long)stat_query_number(cluster, "forwarded"), (unsigned long long)failed,
-           is_ready || problem.len > 0 ? "" : "; it reaches no node");
+    fprintf(out, "gateway      %llu commands forwarded, %llu failed%s\n",
+            (unsigned long long)stat_query_number(cluster, "forwarded"), (unsigned long long)failed,
+            is_ready || problem.len > 0 ? "" : "; it reaches no node");
 }
 
 static void
-status_print(struct slice rows, struct slice self, struct slice cluster)
+status_print(FILE *out, struct slice rows, struct slice self, struct slice cluster)
 {
     unsigned long long uptime = stat_query_number(rows, "uptime");
+    unsigned long long threads = stat_query_number(rows, "threads");
 
-    printf("process      pid %llu, up %llu d %02llu:%02llu:%02llu, %llu threads\n",
-           (unsigned long long)stat_query_number(rows, "pid"),
-           uptime / 86400, uptime / 3600 % 24, uptime / 60 % 60, uptime % 60,
-           (unsigned long long)stat_query_number(rows, "threads"));
+    fprintf(out, "process      pid %llu, up %llu d %02llu:%02llu:%02llu, %llu thread%s\n",
+            (unsigned long long)stat_query_number(rows, "pid"), uptime / 86400, uptime / 3600 % 24,
+            uptime / 60 % 60, uptime % 60, threads,
+            threads == 1 && state_text_is_shown(false) ? "" : "s");
     if (slice_is(stat_rows_find(cluster, "gateway"), "yes")) {
-        status_print_gateway(cluster);
+        status_print_gateway(out, cluster);
     } else {
-        status_print_items(rows, self);
+        status_print_items(out, rows, self);
     }
-    printf("connections  %llu of %llu, %llu rejected\n",
-           (unsigned long long)stat_query_number(rows, "curr_connections"),
-           (unsigned long long)stat_query_number(rows, "max_connections"),
-           (unsigned long long)stat_query_number(rows, "rejected_connections"));
+    fprintf(out, "connections  %llu of %llu, %llu rejected\n",
+            (unsigned long long)stat_query_number(rows, "curr_connections"),
+            (unsigned long long)stat_query_number(rows, "max_connections"),
+            (unsigned long long)stat_query_number(rows, "rejected_connections"));
 }
 
 /* rows: those of "stats compression". Prints nothing if no item is compressed. */
 static void
-status_print_compression(struct slice rows)
+status_print_compression(FILE *out, struct slice rows)
 {
     uint64_t items = stat_query_number(rows, "compressed_items");
     uint64_t plain = stat_query_number(rows, "bytes") + stat_query_number(rows, "saved_bytes");
 
     if (items > 0) {
-        printf("compression  %llu items; without it, all items would take %.1f MiB\n",
-               (unsigned long long)items, (double)plain / MIB);
+        fprintf(out, "compression  %llu items; without it, all items would take %.1f MiB\n",
+                (unsigned long long)items, (double)plain / MIB);
     }
 }
 
@@ -127,7 +135,7 @@ dead_next(struct slice *rest, bool superseded, struct listed_member *ret, uint64
 
 /* Prints one line, because a cluster that scales automatically can have hundreds. */
 static void
-status_print_superseded(struct slice rows)
+status_print_superseded(FILE *out, struct slice rows)
 {
     struct slice last = SLICE("");
     struct listed_member dead;
@@ -143,11 +151,11 @@ status_print_superseded(struct slice rows)
         return;
     }
     (void)duration_of_seconds((double)least, text);
-    printf("superseded   %.*s, dead for %s", (int)last.len, last.ptr, text);
+    fprintf(out, "superseded   %.*s, dead for %s", (int)last.len, last.ptr, text);
     if (count > 1) {
-        printf(", and %zu more", count - 1);
+        fprintf(out, ", and %zu more", count - 1);
     }
-    puts("; nothing to do");
+    fputs("; nothing to do\n", out);
 }
 
 static void
@@ -228,51 +236,53 @@ status_say_slow(struct output *s, struct slice rows)
 }
 
 static void
-status_print_survival(struct slice rows)
+status_print_survival(FILE *out, struct slice rows)
 {
     struct slice share = stat_rows_find(rows, "surviving_hits");
     struct slice worst = stat_rows_find(rows, "worst_node");
     char text[COPIES_TEXT_MAX];
 
     if (!copies_text_survival(share, text)) {
-        puts("failover     cost unknown: too few reads or reports to tell how many hits would "
-             "survive the loss of a node");
+        fprintf(out,
+                "failover     cost unknown: too few reads or reports to tell how many hits would "
+                "survive the loss of a node\n");
     } else if (slice_is(worst, "-")) {
-        printf("failover     %s any node\n", text);
+        fprintf(out, "failover     %s any node\n", text);
     } else {
-        printf("failover     %s %.*s, the worst case\n", text, (int)worst.len, worst.ptr);
+        fprintf(out, "failover     %s %.*s, the worst case\n", text, (int)worst.len, worst.ptr);
     }
 }
 
 /* Scripts parse the phase, so a pipe gets it beside the state. */
 static void
-status_print_phase(struct slice phase)
+status_print_phase(FILE *out, struct slice phase)
 {
     if (!state_text_is_shown(false)) {
-        printf("phase        %.*s\n", (int)phase.len, phase.ptr);
+        fprintf(out, "phase        %.*s\n", (int)phase.len, phase.ptr);
     }
 }
 
 static void
-status_print_state(const char *summary, struct slice cluster)
+status_print_state(FILE *out, const char *summary, struct slice cluster)
 {
     bool is_gateway = stat_rows_says(cluster, "gateway", "yes");
     const char *meaning = member_summary_explain(summary, is_gateway);
 
     if (meaning) {
-        printf("state        %s (%s)\n", summary, meaning);
+        fprintf(out, "state        %s (%s)\n", summary, meaning);
     } else {
-        printf("state        %s\n", summary);
+        fprintf(out, "state        %s\n", summary);
     }
 }
 
 static void
-status_print_cluster(struct slice rows, const struct prefix_poll_keys *count)
+status_print_cluster(FILE *out, struct slice rows, const struct prefix_poll_keys *count)
 {
     struct slice name = stat_rows_find(rows, "name"), phase = stat_rows_find(rows, "phase");
     uint64_t alive = stat_query_number(rows, "alive");
     bool is_in_sync = slice_is(member_list_sync_status(rows), "all");
-    enum copies_text_keys keys = is_in_sync
+    /* The copies of a dead node are back before the cluster is in sync. */
+    enum copies_text_keys keys = is_in_sync || stat_rows_says(rows, "in_sync", "all")
                                      ? copies_text_parse(stat_rows_find(rows, "partial_copies"))
                                      : COPIES_TEXT_UNKNOWN;
     uint64_t replicas = stat_query_number(rows, "replicas");
@@ -280,30 +290,34 @@ status_print_cluster(struct slice rows, const struct prefix_poll_keys *count)
     char copies[COPIES_TEXT_MAX], text[PREFIX_POLL_TEXT_MAX];
 
     if (slice_is(phase, "joining")) { /* the node may know only itself */
-        printf("cluster      %.*s: not joined yet\n", (int)name.len, name.ptr);
-        status_print_phase(phase);
+        fprintf(out, "cluster      %.*s: not joined yet\n", (int)name.len, name.ptr);
+        status_print_phase(out, phase);
         return;
     }
-    printf("cluster      %.*s: %llu of %llu nodes alive, ", (int)name.len, name.ptr,
-           (unsigned long long)alive, (unsigned long long)stat_query_number(rows, "members"));
+    fprintf(out, "cluster      %.*s: %llu of %llu nodes alive, ", (int)name.len, name.ptr,
+            (unsigned long long)alive, (unsigned long long)stat_query_number(rows, "members"));
     if (!state_text_is_shown(false)) {
-        printf("%s, ", copies_text_keys(keys, replicas, holders, copies));
+        fprintf(
+            out, "%s, ",
+            copies_text_keys(is_in_sync ? keys : COPIES_TEXT_UNKNOWN, replicas, holders, copies));
     }
-    puts(is_in_sync ? "in sync" : "not in sync");
-    printf("copies       %s\n", copies_text_sentence(keys, replicas, holders, copies));
-    status_print_phase(phase);
-    printf("keys         %s\n", prefix_poll_keys_text(count, text));
-    printf("scope        the lines up to \"connections\" count only this process%s; \"keys\" counts "
-           "each key of the cluster once\n",
-           stat_rows_says(rows, "gateway", "yes") ? "" : ", with its copies of keys");
-    status_print_survival(rows);
-    release_text_print(rows);
+    fputs(is_in_sync ? "in sync\n" : "not in sync\n", out);
+    fprintf(out, "copies       %s\n", copies_text_sentence(keys, replicas, holders, copies));
+    status_print_phase(out, phase);
+    fprintf(out, "keys         %s\n", prefix_poll_keys_text(count, text));
+    fprintf(
+        out,
+        "scope        the lines up to \"connections\" count only this process%s; \"keys\" counts "
+        "each key of the cluster once\n",
+        stat_rows_says(rows, "gateway", "yes") ? "" : ", with its copies of keys");
+    status_print_survival(out, rows);
+    release_text_print(out, rows);
     if (stat_query_number(rows, "gateways") > 0) {
-        printf("gateways     %llu connected\n",
-               (unsigned long long)stat_query_number(rows, "gateways"));
+        fprintf(out, "gateways     %llu connected\n",
+                (unsigned long long)stat_query_number(rows, "gateways"));
     }
-    voters_text_print(rows);
-    status_print_superseded(rows);
+    voters_text_print(out, rows);
+    status_print_superseded(out, rows);
 }
 
 /* Leaves *ret empty if the server lacks the command or denies it. */
@@ -344,10 +358,10 @@ struct status {
 
 /* text may be NULL. */
 static void
-status_print_line(const char *label, const char *text)
+status_print_line(FILE *out, const char *label, const char *text)
 {
     if (text) {
-        printf("%-12s %s\n", label, text);
+        fprintf(out, "%-12s %s\n", label, text);
     }
 }
 
@@ -411,19 +425,19 @@ status_say_cluster(struct output *s, struct slice cluster, const struct prefix_p
 
 /* A delay has the first line of all, and the other findings have the last ones. */
 static void
-status_print_findings(const struct status *st, bool is_top)
+status_print_findings(FILE *out, const struct status *st, bool is_top)
 {
     char text[FINDING_TEXT_MAX];
 
     if (!is_top && st->is_magpie) {
-        status_print_line("health", finding_text_health(&st->findings));
+        status_print_line(out, "health", finding_text_health(&st->findings));
     }
     for (size_t i = 0; i < st->findings.count; i++) {
         const struct finding *f = &st->findings.row[i];
 
         if ((f->id == FINDING_delayed) == is_top) {
-            printf("%-12s %s  [%s: %s]\n", finding_text_label(f), finding_text_line(f, text),
-                   finding_level_word(f->level), f->name);
+            fprintf(out, "%-12s %s  [%s: %s]\n", finding_text_label(f), finding_text_line(f, text),
+                    finding_level_word(f->level), f->name);
         }
     }
 }
@@ -476,30 +490,78 @@ status_say(struct member_poll *poll, const struct status *st, struct err_detail 
 }
 
 static void
-status_print_all(const char *place, const struct status *st)
+status_print_all(FILE *out, const char *place, const struct status *st)
 {
     char text[APP_SUM_TEXT_MAX];
 
-    status_print_findings(st, true);
-    status_print_server(place, stat_query_of(&st->rows), stat_query_of(&st->self));
+    status_print_findings(out, st, true);
+    status_print_server(out, place, stat_query_of(&st->rows), stat_query_of(&st->self),
+                        stat_rows_says(stat_query_of(&st->cluster), "gateway", "yes"));
     if (st->is_magpie) {
-        status_print_state(st->summary, stat_query_of(&st->cluster));
+        status_print_state(out, st->summary, stat_query_of(&st->cluster));
     }
-    status_print(stat_query_of(&st->rows), stat_query_of(&st->self), stat_query_of(&st->cluster));
+    status_print(out, stat_query_of(&st->rows), stat_query_of(&st->self),
+                 stat_query_of(&st->cluster));
     if (st->cluster.len > 0) {
-        status_print_line("applications", app_sum_connections_text(&st->apps, text));
+        status_print_line(out, "applications", app_sum_connections_text(&st->apps, text));
     }
-    status_print_line("last minute", app_sum_minute_text(&st->apps, text));
-    sizing_text_print(stdout, stat_query_of(&st->sizing), st->cluster.len > 0);
-    status_print_compression(stat_query_of(&st->compression));
+    status_print_line(out, "last minute", app_sum_minute_text(&st->apps, text));
+    sizing_text_print(out, stat_query_of(&st->sizing), st->cluster.len > 0);
+    status_print_compression(out, stat_query_of(&st->compression));
     if (st->flash.len > 0) {
-        flash_text_print(stdout, stat_query_of(&st->rows), stat_query_of(&st->flash),
+        flash_text_print(out, stat_query_of(&st->rows), stat_query_of(&st->flash),
                          stat_query_of(&st->latency));
     }
     if (st->cluster.len > 0) {
-        status_print_cluster(stat_query_of(&st->cluster), &st->keys);
+        status_print_cluster(out, stat_query_of(&st->cluster), &st->keys);
     }
-    status_print_findings(st, false);
+    status_print_findings(out, st, false);
+}
+
+static err_t
+status_show(const char *place, const struct status *st, struct err_detail *d)
+{
+    char *text = NULL;
+    size_t len = 0;
+    FILE *out = open_memstream(&text, &len);
+    bool ok = out != NULL;
+
+    if (ok) {
+        status_print_all(out, place, st);
+        ok = fclose(out) == 0;
+    }
+    if (ok) {
+        output_wrapped(slice_of(text, len), INDENT);
+    }
+    free(text);
+    return ok ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for the text");
+}
+
+/* Gets the findings. That takes seconds if a node is silent, and the node may be declared dead
+ * meanwhile. The members and the findings must agree, so both are then read again. */
+static err_t
+status_judge(struct subcommand_call *c, struct status *st, struct err_detail *d)
+{
+    struct slice release = stat_rows_find(stat_query_of(&st->self), "magpie_version");
+
+    for (unsigned round = 0;; round++) {
+        struct member_poll poll = { .link = &c->link,
+                                    .connector = &c->members,
+                                    .cluster = stat_query_of(&st->cluster) };
+        struct buf later = { 0 };
+        err_t e = verdict_poll_run(&poll, release, &st->findings, d);
+
+        if (e || st->cluster.len == 0 || round == REPEATS ||
+            cmd_cluster_rows(&c->link, &later, d) ||
+            stat_query_number(stat_query_of(&later), "alive") ==
+                stat_query_number(stat_query_of(&st->cluster), "alive")) {
+            buf_free(&later);
+            return e;
+        }
+        finding_list_fini(&st->findings);
+        buf_free(&st->cluster);
+        st->cluster = later;
+    }
 }
 
 err_t
@@ -510,29 +572,28 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     err_t e = stat_query_ask(&c->link, "stats", &st.rows, d);
 
     (void)ret;
-    e = e ? e : cmd_cluster_rows(&c->link, &st.cluster, d);
     e = e ? e : cmd_cluster_self(&c->link, &st.self, d);
     e = e ? e : status_ask_recovery(&c->link, &st.recovery, d);
     e = e ? e : status_ask_optional(&c->link, "stats compression", &st.compression, d);
     e = e ? e : status_ask_optional(&c->link, "stats sizing", &st.sizing, d);
     e = e ? e : status_ask_flash(&c->link, &st, d);
+    e = e ? e : cmd_cluster_rows(&c->link, &st.cluster, d);
+    st.is_magpie = st.self.len > 0 || st.cluster.len > 0 || st.recovery.len > 0;
+    if (!e && st.is_magpie) {
+        e = status_judge(c, &st, d);
+    }
+    poll.cluster = stat_query_of(&st.cluster);
+    st.summary = member_summary_of_server(poll.cluster, stat_query_of(&st.recovery));
     if (!e) {
-        poll.cluster = stat_query_of(&st.cluster);
         app_sum_fetch(&poll, &st.apps);
     }
     if (!e && st.cluster.len > 0) {
-        st.keys = prefix_poll_count(c, stat_query_of(&st.cluster));
-    }
-    st.is_magpie = st.self.len > 0 || st.cluster.len > 0 || st.recovery.len > 0;
-    st.summary = member_summary_of_server(stat_query_of(&st.cluster), stat_query_of(&st.recovery));
-    if (!e && st.is_magpie) {
-        e = verdict_poll_run(&poll, stat_rows_find(stat_query_of(&st.self), "magpie_version"),
-                             &st.findings, d);
+        st.keys = prefix_poll_count(c, poll.cluster);
     }
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         e = status_say(&poll, &st, d);
     } else if (!e) {
-        status_print_all(c->link.address, &st);
+        e = status_show(c->link.address, &st, d);
     }
     finding_list_fini(&st.findings);
     buf_free(&st.rows);
