@@ -42,11 +42,11 @@ def refused_node_is_critical_and_all_name_the_setting():
                        "so do the others", c.node(0).ctl("status")[1])
                 tap.ok("data_dir" not in c.node(2).stderr(), "it has no data_dir to keep")
                 c.kill(2)
-                c.restart(2, cluster_keys=good)
+                c.restart(2, cluster_port=ports[2], cluster_keys=good)
                 c.agree(3)
                 tap.ok(wait_until(lambda: "refusal" not in c.node(0).cluster()), "until it joins")
                 c.kill(2)
-                c.restart(2, cluster_keys=wrong)
+                c.restart(2, cluster_port=ports[2], cluster_keys=wrong)
                 for index, level in (2, "critical"), (0, "warning"):
                     tap.ok(wait_until(lambda i=index, v=level: says(c.node(i), v, "cluster_keys"),
                                       AGREE), f"a member that returns with it: {level}",
