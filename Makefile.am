@@ -8,7 +8,7 @@ ACLOCAL_AMFLAGS = -I m4
 AM_CPPFLAGS = -I$(top_srcdir)/src -I$(top_srcdir)/t/lib $(XXHASH_CFLAGS) $(ZSTD_CFLAGS) \
 	$(MODE_CPPFLAGS) $(HARDEN_CPPFLAGS)
 AM_CFLAGS = -std=gnu11 $(WARN_CFLAGS) $(HARDEN_CFLAGS) $(MODE_CFLAGS)
-AM_LDFLAGS = $(HARDEN_LDFLAGS) $(MODE_LDFLAGS)
+AM_LDFLAGS = $(HARDEN_LDFLAGS) $(MODE_LDFLAGS) $(PGO_LINK)
 SRC_CFLAGS = $(AM_CFLAGS) $(STRICT_CFLAGS)
 
 CLEANFILES =
@@ -22,6 +22,7 @@ include $(top_srcdir)/build-aux/sources.am
 include $(top_srcdir)/doc/docs.am
 include $(top_srcdir)/t/tests.am
 include $(top_srcdir)/t/long.am
+include $(top_srcdir)/build-aux/pgo/pgo.am
 
 SOURCES_AM = $(top_srcdir)/build-aux/sources.am
 $(SOURCES_AM): look-at-folders
@@ -53,7 +54,8 @@ magpied_CFLAGS = $(libdaemon_a_CFLAGS)
 magpied_LDADD = $(GROUP) $(LINK_daemon) $(END_GROUP)
 # Crash reports name the commit and the functions.  A new commit only links the program again.
 magpied_LINK = NM='$(NM)' $(SHELL) $(top_srcdir)/build-aux/link-stamped $@ magpied.commit \
-	$(CCLD) $(magpied_CFLAGS) $(CFLAGS) -Wl,--build-id $(AM_LDFLAGS) $(LDFLAGS)
+	$(CCLD) $(magpied_CFLAGS) $(CFLAGS) -Wl,--build-id $(AM_LDFLAGS) $(PGO_LINK_DAEMON) \
+	$(LDFLAGS)
 EXTRA_magpied_DEPENDENCIES = magpied.commit build-aux/link-stamped
 CLEANFILES += magpied.commit
 FIND_COMMIT = $(SHELL) $(top_srcdir)/build-aux/find-commit

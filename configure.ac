@@ -42,12 +42,24 @@ MAGPIE_ENABLE([sanitizers], [AddressSanitizer and UndefinedBehaviorSanitizer])
 MAGPIE_ENABLE([tsan], [ThreadSanitizer; the tests are then those of t/stress])
 MAGPIE_ENABLE([coverage], [gcov counters])
 MAGPIE_ENABLE([werror], [warnings are errors])
+MAGPIE_ENABLE([pgo], [make trains magpied, and optimizes it by that profile; needs GCC 10])
 
 AS_IF([test $enable_sanitizers$enable_tsan = yesyes],
     [AC_MSG_ERROR([--enable-sanitizers and --enable-tsan exclude each other])])
 AM_CONDITIONAL([TSAN], [test $enable_tsan = yes])
 AM_CONDITIONAL([PLAIN],
     [test $enable_debug$enable_sanitizers$enable_tsan$enable_coverage = nononono])
+AM_CONDITIONAL([PGO], [test $enable_pgo = yes])
+AS_IF([test $enable_pgo = yes], [
+    AS_IF([test $enable_debug$enable_sanitizers$enable_tsan$enable_coverage != nononono],
+        [AC_MSG_ERROR([--enable-pgo excludes debug checks, sanitizers and coverage])])
+    AS_IF([test $cross_compiling = yes],
+        [AC_MSG_ERROR([--enable-pgo runs what it builds, so it cannot cross-compile])])
+    AC_COMPILE_IFELSE([AC_LANG_SOURCE([[
+#if defined __clang__ || __GNUC__ < 10
+#error no -fprofile-partial-training
+#endif
+int is_gcc;]])], [], [AC_MSG_ERROR([--enable-pgo needs GCC 10 or later])])])
 
 # --- flags ------------------------------------------------------------------
 
@@ -67,6 +79,7 @@ AS_IF([test $enable_sanitizers = yes], [
 AS_IF([test $enable_tsan = yes], [
     MODE_CFLAGS="$MODE_CFLAGS -fno-omit-frame-pointer -fsanitize=thread"
     MODE_LDFLAGS="$MODE_LDFLAGS -fsanitize=thread"])
+AS_IF([test $enable_pgo = yes], [MODE_CPPFLAGS=-DMAGPIE_PGO=1])
 AS_IF([test $enable_coverage = yes], [
     MODE_CFLAGS="$MODE_CFLAGS --coverage"
     MODE_LDFLAGS="$MODE_LDFLAGS --coverage"])

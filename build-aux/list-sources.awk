@@ -93,9 +93,10 @@ function archive(folder,    sources, i, archives, libraries) {
     sub(/ src\/admin\/page\.c/, "", sources)
     sub(" src/" folder "/main\\.c", "", sources)
     target("lib" folder ".a", sources)
-    print "lib" folder "_a_CFLAGS = $(SRC_CFLAGS) $(CFLAGS_" folder ")"
+    print "lib" folder "_a_CFLAGS = $(SRC_CFLAGS) $(CFLAGS_" folder ") $(PGO_CFLAGS)"
     print "noinst_LIBRARIES += lib" folder ".a"
     print "ARCHIVE_FILES += $(lib" folder "_a_SOURCES)"
+    print "ARCHIVE_OBJECTS += $(lib" folder "_a_OBJECTS)"
     visit(folder, folder)
     for (i = folder_count; i > 0; i--) {
         if ((folder, folders[i]) in reaches) {
@@ -252,6 +253,7 @@ END {
     print "## Written by build-aux/list-sources from the folders.  Do not edit."
     print "noinst_LIBRARIES ="
     print "ARCHIVE_FILES ="
+    print "ARCHIVE_OBJECTS ="
     read_layers()
     for (i = 1; i <= folder_count; i++) {
         archive(folders[i])

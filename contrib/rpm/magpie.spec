@@ -72,8 +72,8 @@ magpie-bench puts load on memcached-compatible servers and compares them.
 
 %build
 %configure --docdir=%{manualdir} --with-pcap --with-sasl --with-seccomp --with-uring \
-    --with-zstd --with-systemdsystemunitdir=%{unitdir} --with-systemd-version=%{oldest_systemd} \
-    %{!?with_man:ac_cv_path_SCDOC=no}
+    --enable-pgo --with-zstd --with-systemdsystemunitdir=%{unitdir} \
+    --with-systemd-version=%{oldest_systemd} %{!?with_man:ac_cv_path_SCDOC=no}
 %make_build
 
 %install

@@ -15,6 +15,13 @@ typedef enum err {
 
 #define MUST_CHECK        __attribute__((warn_unused_result))
 #define PRINTF(fmt, args) __attribute__((format(printf, fmt, args)))
+/* Inlines all that a function calls in its own file.  At link time it would take in the whole
+ * store, so the profile decides there. */
+#ifdef MAGPIE_PGO
+#define FLATTEN
+#else
+#define FLATTEN __attribute__((flatten))
+#endif
 
 /* Error message for the user; truncated if too long. */
 struct err_detail {

@@ -489,7 +489,7 @@ item_count_in_class(struct store_ctx *c, const struct item *it, uint32_t meta, i
     return id;
 }
 
-__attribute__((flatten)) void
+FLATTEN void
 item_count(struct store_ctx *c, const struct item *it, int sign)
 {
     uint32_t meta = item_meta(it);
@@ -526,7 +526,7 @@ is_crowded(const struct store *s)
            atomic_load_explicit(&s->table.keys, memory_order_relaxed) >= most;
 }
 
-__attribute__((flatten)) struct item *
+FLATTEN struct item *
 store_alloc(struct store_ctx *c, const struct store_spec *spec)
 {
     return is_crowded(c->store) ? NULL : item_make(c, spec, 0);

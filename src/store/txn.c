@@ -362,7 +362,7 @@ txn_publish(struct store_txn *t, struct item **item, uint64_t v)
     return v;
 }
 
-__attribute__((flatten)) uint64_t
+FLATTEN uint64_t
 store_publish(struct store_txn *t, struct item **item)
 {
     uint64_t old = t->raw != NULL ? item_load_version(t->raw) : 0;

@@ -286,7 +286,7 @@ pool_count_link(struct store_ctx *c, const struct item *it)
     change_count(c, NULL, it, false);
 }
 
-__attribute__((flatten)) void
+FLATTEN void
 pool_count_unlink(struct store_ctx *c, const struct item *it, uint32_t meta, unsigned class_id)
 {
     if ((meta & NOT_PLAIN) || !row_is_settled(c)) {
@@ -296,7 +296,7 @@ pool_count_unlink(struct store_ctx *c, const struct item *it, uint32_t meta, uns
     }
 }
 
-__attribute__((flatten)) void
+FLATTEN void
 pool_count_new_key(const struct store_txn *t, const struct item *it, uint32_t meta,
                    unsigned class_id)
 {
