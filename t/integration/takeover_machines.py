@@ -10,7 +10,10 @@ import contextlib
 import ctypes
 import fcntl
 import functools
+import itertools
 import os
+import re
+import shlex
 import shutil
 import signal
 import socket
@@ -27,12 +30,13 @@ from cluster import Cluster  # noqa: E402
 from machines import records, write  # noqa: E402
 from network import Network  # noqa: E402
 from server import DEADLINE, PROGRAM, Conn, Server, program_exists, wait_until  # noqa: E402
-from setups import Site  # noqa: E402
+from setups import Site, edit, files  # noqa: E402
 from takeovers import DONE, FAILED, SPLIT, takeover  # noqa: E402
 from warming import MEMCACHED  # noqa: E402
 
 RULES = os.path.join(pages.TOP, "contrib", "takeover.nft")
 MOVE = "nft -f " + RULES
+GATEWAY = "magpied-gateway"
 NEWNET = 0x40000000
 APPLICATION, STRANGER = range(2)
 FIRST, SECOND, V6 = "10.77.0.100", "10.77.0.101", "fd00::100"
@@ -200,78 +204,189 @@ def request_under_way(net, gateway):
             conn.line()
 
 
+class Machine:
+    """Runs the commands of the manual below a scratch root, and stands in for systemd."""
+
+    # It closes only memcached's port, and defines names that our rules must avoid.
+    FIREWALL = ("flush ruleset\ndefine gateway = 10.77.0.1\ndefine memcached = 11211\n"
+                "table inet own { chain c { type filter hook input priority 0; iif lo accept; "
+                "ip saddr != $gateway tcp dport $memcached reject with tcp reset; }; }\n")
+
+    def __init__(self, net, site):
+        self.net, self.site, self.etc = net, site, site.top / "g/etc"
+        self.running, self.enabled, self.found = {}, {"memcached"}, []
+        (site.top / "bin").mkdir()
+        for name in "systemctl", "nft":
+            (site.top / "bin" / name).write_text(
+                f'#!/bin/bash\necho "{name} ${{*@Q}}" >&$ASK; read -ru $ANSWER code; exit $code\n')
+            (site.top / "bin" / name).chmod(0o755)
+        (self.etc / "nftables.conf").write_text(self.FIREWALL)
+        self.firewall_load()
+        self.start("memcached")
+
+    def firewall_load(self):
+        subprocess.run(["nft", "-f", self.etc / "nftables.conf"], check=True)
+
+    def drop_in_run(self, unit, key):
+        """Returns the number of commands."""
+        text = "".join(p.read_text() for p in self.etc.glob(f"systemd/system/{unit}.service.d/*"))
+        commands = re.findall(rf"(?m)^{key}=\+?\S*/nft '(.*)'$", text)
+        for command in commands:
+            nft(command)
+        return len(commands)
+
+    def firewall_restart(self):
+        """Returns what the clients meet after the stop, and after the start."""
+        if not self.drop_in_run("nftables", "ExecStop"):
+            nft("flush ruleset")
+        between = self.look()
+        self.firewall_load()
+        return [between, self.look()]
+
+    def reboot(self):
+        """The firewall's unit is disabled, as in Debian."""
+        for unit in list(self.running):
+            self.stop(unit)
+        nft("flush ruleset")
+        for unit in sorted(self.enabled):
+            self.start(unit)
+        return self.look()
+
+    def stop(self, unit):
+        if process := self.running.pop(unit, None):
+            process.kill()
+            process.wait()
+
+    def start(self, unit):
+        self.drop_in_run(unit, "ExecStartPre")
+        if unit == "memcached":
+            process = Server("-l", "127.0.0.1," + FIRST, "-p", 11211, program=MEMCACHED)
+            self.site.callback(shutil.rmtree, process.dir, ignore_errors=True)
+        else:
+            self.site.localize("g", "magpied-gateway.conf")
+            own = dict(re.findall("(.*)=(.*)", (self.etc / "default" / unit).read_text()))
+            process = subprocess.Popen([PROGRAM, "-u", "root", "--weight=0", "--require-join",
+                                        f"--config={self.site.top}/g/magpied-gateway.conf"],
+                                       stderr=subprocess.DEVNULL, env={**os.environ, **own})
+            self.site.callback(process.wait)
+        self.site.callback(process.kill)
+        self.running[unit] = process
+        if unit != "memcached":
+            code, said = self.site.ctl("-s", "127.0.0.1:" + own["MAGPIE_PORT"], "sync-status",
+                                       "--wait", int(DEADLINE))
+            assert code == DONE, said
+
+    def systemctl(self, verb, *words):
+        unit = words[-1] if words else None
+        if verb == "is-enabled":
+            return int(unit not in self.enabled)
+        if verb in ("enable", "disable"):
+            (self.enabled.add if verb == "enable" else self.enabled.discard)(unit)
+        if verb == "restart" or (verb == "disable" and "--now" in words):
+            self.stop(unit)
+        if verb in ("start", "restart") and unit not in self.running:
+            self.start(unit)
+        return 0
+
+    def look(self):
+        """Returns the unit that serves the application, and the value that it reads."""
+        assert reads(self.net, STRANGER, FIRST, 11311) is None, "port 11311 is open"
+        pid, value = reads(self.net, APPLICATION, FIRST) or (None, None)
+        return {process.pid: unit for unit, process in self.running.items()}.get(pid), value
+
+    def serve(self, program, *words):
+        gateway = self.running.get(GATEWAY)
+        if program == "systemctl":
+            code = self.systemctl(*words)
+        else:
+            with request_under_way(self.net, gateway) if gateway else contextlib.nullcontext():
+                code = subprocess.call([program, *words], cwd=os.path.dirname(RULES))
+        self.found.append(self.look())
+        return code
+
+    def run(self, script):
+        """Returns the exit code, and what look() finds after each call of nft or systemctl."""
+        (asked, ask), (answer, answering), self.found = os.pipe(), os.pipe(), []
+        path = f"{self.site.top}/bin:{os.path.dirname(pages.CTL)}:{os.environ['PATH']}"
+        own = {"PATH": path, "DESTDIR": str(self.etc.parent), "ASK": str(ask),
+               "ANSWER": str(answer)}
+        with subprocess.Popen(["sh", "-ec", script], cwd=os.path.dirname(RULES), env=own,
+                              pass_fds=(ask, answer), stdout=subprocess.DEVNULL) as shell, \
+                open(asked) as calls, open(answering, "w") as answers:
+            os.close(ask)
+            os.close(answer)
+            for line in calls:
+                words = [word.removeprefix("$").replace("\\n", "\n") for word in shlex.split(line)]
+                print(self.serve(*words), file=answers, flush=True)
+        return shell.returncode, self.found
+
+
 def steps_run_as_printed(net, _):
-    """This process stands in for systemd."""
-    def shell(text):
-        """Runs the lines one by one.  Returns what the application reads after each."""
-        found, variables = [], ""
-        for line in text.replace("/etc/magpie", str(etc)).splitlines():
-            if line == "systemctl disable --now memcached":
-                olds[-1].stop()
-            elif line == "systemctl enable --now memcached":
-                olds.append(memcached_start())
-            elif line.startswith("systemctl"):
-                for earlier in gateways:
-                    earlier.kill()
-                    earlier.wait()
-                if "disable" not in line:
-                    gateways.append(gateway_start())
-            elif line.startswith("conf="):
-                variables = line + "; "
-            elif line.startswith("nft") and gateways and gateways[-1].poll() is None:
-                with request_under_way(net, gateways[-1]):
-                    pages.shell(os.path.dirname(RULES), line)
-            else:
-                pages.shell(os.path.dirname(RULES), variables + line)
-            assert reads(net, STRANGER, FIRST, 11311) is None, "port 11311 is open after " + line
-            found.append(reads(net, APPLICATION, FIRST))
-        return found
-
-    def memcached_start():
-        server = Server("-l", "127.0.0.1," + FIRST, "-p", 11211, program=MEMCACHED)
-        site.callback(shutil.rmtree, server.dir, ignore_errors=True)
-        site.callback(server.kill)
-        return server
-
-    def gateway_start():
-        site.localize("g", "magpied-gateway.conf")
-        process = subprocess.Popen([PROGRAM, "-u", "root", "--weight=0", "--require-join",
-                                    "--config=%s/g/magpied-gateway.conf" % site.top],
-                                   stderr=subprocess.DEVNULL)
-        site.callback(process.wait)
-        site.callback(process.kill)
-        port = 11311 if "11311" in (etc / "magpied-gateway.conf").read_text() else 11211
-        code, said = site.ctl("-s", "127.0.0.1:%d" % port, "sync-status", "--wait", int(DEADLINE))
-        assert code == DONE, said
-        return process
-
     def printed(language, word):
-        return [pages.localized(text, {"10.0.0.1": FIRST})
+        return [text.replace("10.0.0.1", FIRST)
                 for text in pages.blocks("doc/migrating.md", language) if word in text]
 
-    (start, finish, back), (example,) = printed("sh", "$conf"), printed("console", "--move")
+    def state():
+        return files(m.etc), pages.shell(site.top, "nft -s list ruleset"), dict(m.running)
+
+    (start, finish, back), (example,) = printed("sh", "takeover.sh"), printed("console", "--move")
+    old, new = ("memcached", b"value"), (GATEWAY, b"value")
+    stop = "systemctl disable --now memcached"
     with Site() as site:
-        etc, gateways, olds = site.top / "g/etc/magpie", [], [memcached_start()]
         site.init(FIRST)
         site.install("node", "m")
         site.install("gateway-default", "g")
         site.start("m", FIRST)
-        write(olds[0], {**records(b"other", 999), b"key": b"value"})
-        shell(start)
+        site.callback(nft, "flush ruleset")
+        m = Machine(net, site)
+        before = state()
+        write(m.running["memcached"], {**records(b"other", 999), b"key": b"value"})
+        tap.is_((m.run(start)[0], m.run(back)[0], m.look()), (0, 0, old),
+                "the way back from step 3 keeps memcached's items")
+        tap.is_((m.run(start)[0], m.firewall_restart()), (0, [old] * 2),
+                "after step 3, a restart of the firewall does not open the gateway's port")
+        prepared = state()
+        tap.is_((m.run(finish)[0], state()), (1, prepared), "step 5 before step 4 changes nothing")
         with connect(net, APPLICATION, FIRST):
-            stop = "systemctl disable --now memcached"
             assert " && " + stop in example
-            pages.check(os.path.dirname(RULES), example.replace(" && " + stop, ""))
-            shell(stop)
-        found = shell(finish)
-        tap.is_([one and one[1] for one in found], [b"value"] * len(found),
-                "the application is served after each line of step 5")
-        tap.is_((found[-1][0], pages.shell(site.top, "nft list ruleset; ss -Hltn sport 11311")),
-                (gateways[-1].pid, ""), "no rule and no further port is left")
-        found = shell(back)
-        tap.is_([one and one[1] for one in found[:-4]] + found[-4:],
-                [b"value"] * (len(found) - 4) + [(olds[-1].pid, None)] * 4,
-                "the way back serves it after each line, and ends at an empty memcached")
+            pages.check(os.path.dirname(RULES), example.replace(" && " + stop, ""),
+                        f"export DESTDIR={m.etc.parent}")
+        tap.is_(m.firewall_restart(), [new] * 2, "after the move, it leads no client back")
+        moved = state()
+        tap.is_((m.run(finish)[0], state()), (1, moved), "step 5 waits for memcached to stop")
+        tap.is_(m.reboot(), new, "a reboot leads no client back to memcached")
+        m.stop("memcached")
+        tap.is_(m.run(finish)[0], 1, "step 5 also refuses a memcached that is only enabled")
+        m.run(stop)
+        tap.is_(m.reboot(), new, "a reboot before step 5 refuses no client")
+        m.firewall_load()
+        code, found = m.run(finish)
+        tap.is_((code, set(found)), (0, {new}), "the application is served throughout step 5")
+        settings = {"default/" + GATEWAY: f"MAGPIE_LISTEN=127.0.0.1,{FIRST}\nMAGPIE_PORT=11211\n"}
+        tap.is_((state()[:2], pages.shell(site.top, "ss -Hltn sport 11311")),
+                (({**before[0], **settings}, before[1]), ""), "no rule, file or port is left")
+        tap.is_((m.run(finish)[0], m.run(start)[0], m.reboot()), (0, 1, new),
+                "repeated steps do no harm")
+        edit(site.cache / "gateway-default/magpied-gateway.conf", "threads = 1", "threads = 2")
+        tap.is_(site.install("gateway-default", "g")[0], 0, "install finds no edit")
+        code, found = m.run(back)
+        tap.is_((code, [one for one, _ in itertools.groupby(found)]),
+                (0, [new, ("memcached", None)]),
+                "the way back serves the application throughout, and ends at an empty memcached")
+        tap.is_((pages.shell(site.top, "nft list ruleset"), m.enabled), ("", {"memcached"}),
+                "and leaves no rule")
+
+
+def local_client_of_root_is_refused_before_the_move(net, c):
+    with servers(c) as (gateway, old), old.conn() as local:
+        local.get(b"key")
+        for words in ("--check",), ("--move", MOVE), ("--move", "sh takeover.sh move"):
+            status, _, said = takeover(gateway, old, *words)
+            tap.ok(status == FAILED and "does not move 1 clients" in said, words[-1], said)
+        tap.is_(reads(net, APPLICATION, FIRST), (old.pid, b"value"), "no client has moved")
+        status, _, said = takeover(gateway, old, "--move", "true")
+        tap.ok(status == SPLIT and "must also move 1" in said and "to undo the move" in said,
+               "another command runs, and its failure names the way back", said)
 
 
 def main():
@@ -287,8 +402,9 @@ def main():
                      other_addresses_are_refused, move_that_leaves_clients_out_fails,
                      move_that_does_nothing_fails_without_a_connected_client,
                      rules_that_are_lost_fail_the_run, large_value_passes_a_narrow_link,
-                     steps_run_as_printed):
-            tap.guarded(test, net, c)
+                     local_client_of_root_is_refused_before_the_move, steps_run_as_printed):
+            if tap.is_wanted(test):
+                tap.guarded(test, net, c)
     tap.done()
 
 

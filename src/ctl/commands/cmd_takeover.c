@@ -187,8 +187,7 @@ move_undo(struct takeover *t, struct err_detail *d)
     return e ? e
              : err_set(d, ERR_DENIED,
                        "%s still gets commands after the move, so clients may use two caches; "
-                       "nothing was copied; mend the command of --move, and add --resume; or "
-                       "restart memcached empty, and reverse that command",
+                       "nothing was copied; mend the command of --move, and add --resume",
                        t->run.from.address);
 }
 
@@ -209,12 +208,9 @@ clients_await(struct takeover *t, struct err_detail *d)
     if (takeover_mark_enter(&t->mark, &t->call->link, TAKEOVER_BEGUN, d)) {
         fprintf(stderr, "magpiectl: %s\n", d->text);
     }
-    return err_set(
-        d, ERR_DENIED,
-        "nothing was copied; to undo the move, %sreverse the command of --move, as with "
-        "\"nft delete table inet takeover\"; if the clients are only idle, or the move "
-        "is mended, add --resume",
-        t->arrival.is_blocked && !t->arrival.has_arrived ? "" : "restart memcached empty, and ");
+    return err_set(d, ERR_DENIED,
+                   "nothing was copied; if the clients are only idle, or the move is mended, add "
+                   "--resume");
 }
 
 static err_t
@@ -498,7 +494,13 @@ cmd_takeover_run(struct subcommand_call *c, enum subcommand_exit *ret, struct er
     takeover_plan_fini(&t.plan);
     copy_run_close(&t.run);
     if (t.is_split) {
-        fprintf(stderr, "magpiectl: %s\n", d->text);
+        bool is_unused = t.arrival.is_blocked && !t.arrival.has_arrived;
+
+        fprintf(stderr,
+                "magpiectl: %s\nmagpiectl: to undo the move instead, run \"sh takeover.sh back\"; "
+                "without that script, %sreverse the command of --move, as with \"nft delete "
+                "table inet takeover\"\n",
+                d->text, is_unused ? "" : "restart memcached empty, and ");
         *ret = SUBCOMMAND_NO;
         return ERR_OK;
     }

@@ -218,6 +218,30 @@ addresses_compare(struct takeover_plan *p)
     }
 }
 
+/* A command of the operator's own may move more clients than takeover.nft does. move is NULL if
+ * --check was given alone. */
+static void
+staying_judge(struct takeover_plan *p, const char *move)
+{
+    const struct takeover_sockets *s = &p->old.sockets;
+
+    if (s->staying == 0) {
+        return;
+    }
+    if (!move || strstr(move, "takeover.sh") || strstr(move, "takeover.nft")) {
+        refuse(p,
+               "takeover.nft does not move %u clients, such as %s: they run as root, or use "
+               "another port or a Unix socket; stop or change them, or give --move a command of "
+               "your own that moves them too",
+               s->staying, s->staying_name);
+    } else {
+        takeover_plan_warn(p,
+                           "the command of --move must also move %u clients that run as root, or "
+                           "use another port or a Unix socket, such as %s",
+                           s->staying, s->staying_name);
+    }
+}
+
 static void
 hazards_warn(struct takeover_plan *p, bool copies)
 {
@@ -229,12 +253,6 @@ hazards_warn(struct takeover_plan *p, bool copies)
                            "all keys become those of one team, with the prefix %.*s; if several "
                            "applications share the old server, use the team default",
                            (int)prefix.len, prefix.ptr);
-    }
-    if (p->old.sockets.staying > 0) {
-        takeover_plan_warn(p,
-                           "takeover.nft does not move %u clients, such as %s: they run as root, "
-                           "or use another port or a Unix socket",
-                           p->old.sockets.staying, p->old.sockets.staying_name);
     }
     if (number_of(&p->old, "udpport") != 0) {
         takeover_plan_warn(p, "the old server has a UDP port; takeover.nft moves only TCP");
@@ -274,6 +292,7 @@ takeover_plan_compare(struct takeover_plan *p, struct subcommand_call *c, struct
         protocols_compare(p);
         addresses_compare(p);
     }
+    staying_judge(p, c->move);
     hazards_warn(p, (c->given & SUBCOMMAND_NO_COPY) == 0);
     return ERR_OK;
 }
