@@ -130,6 +130,7 @@ def bad_input_writes_nothing():
         ("N1 N2", "", "--replace N3=N4", "OLD=NEW"), ("N1 N2", "", "--replace N3=N2", "OLD=NEW"),
         ("N1", "", "--replace N1", "OLD=NEW"), ("N1", "", "--replace N1=N1", "just install"),
         ("N1", "", "--replace N1=a:1", "expected HOST"),
+        (FIRST, "", "--replace N1=N2", "in the cluster already"),
         (FIRST, "", "--remove-team wiki", "the teams"), (FIRST, "", "--remove-team admin", "teams"),
         ("N1", "", "--remove-team default", "last team"),
         (FIRST, "", "--replace-team shop=blog", "taken"),
@@ -191,6 +192,18 @@ def new_team_gets_no_pool_that_has_other_users():
         code, said = site.init("--team shop=y")
         tap.ok(code == 2 and "has other users" in said and files(site.top) == before,
                "the name is refused", said)
+
+
+def reused_team_name_needs_a_rotation():
+    for removal in "--remove-team blog", "--replace-team blog=new":
+        for rotates in False, True:
+            with Site() as site:
+                site.init("N1 --team shop --team blog")
+                tap.ok("keys rotate" in site.init(removal)[1], removal + " says so")
+                if rotates:
+                    (site.cache / "node/cluster.keys").write_text("stamp 5\n" + "A" * 43 + "=\n")
+                code, said = site.init("--team blog=b.")
+                tap.is_((code, "keys rotate" in said), (0, not rotates), "so does the reuse", said)
 
 
 def region_keeps_its_second_password():
@@ -473,6 +486,7 @@ if __name__ == "__main__":
              damaged_file_is_an_error, second_run_on_a_folder_is_refused,
              json_names_the_written_files, files_with_crlf_and_a_bom_mean_the_same,
              rotated_key_reaches_the_other_folders, regions_exchange_only_their_peer_files,
+             reused_team_name_needs_a_rotation,
              region_keeps_its_second_password,
              new_team_gets_no_pool_that_has_other_users, peer_that_does_not_fit_is_refused,
              only_a_new_region_gets_region_flush, spelling_of_a_configuration_changes_nothing,

@@ -3,6 +3,7 @@
 
 import gzip
 import io
+import itertools
 import os
 import pathlib
 import re
@@ -189,11 +190,16 @@ def bad_archive_is_refused():
 
 def second_attempt_is_told_how_to_go_on():
     """Follows the advice. Each row: the options of the two attempts."""
+    def gateway_files():
+        return {name: text for name, text in files(site.top / "m").items() if "gateway" in name}
+
     for first, second in ("", ""), ("--plain", ""), ("", "--plain"):
         with Site() as site:
             roles = ("node", "m", NET + "1"), ("gateway-default", "g"), ("operator", "o")
             site.init("N1 " + first)
             assert not any(site.install(*role)[0] for role in roles)
+            assert site.install("gateway-default", "m")[0] == 0
+            kept = gateway_files()
             shutil.rmtree(site.cache)
             site.init("N1 " + second)
             for role in roles[:: 2 if first else 1]:  # a plain gateway has nothing to lose
@@ -201,9 +207,11 @@ def second_attempt_is_told_how_to_go_on():
                 code, said = site.install(*role)
                 tap.ok(code == 2 and files(site.top) == before and "install again" in said,
                        f"{role[0]}, {first or 'secure'} to {second or 'secure'}: refused", said)
-                paths = re.search(r'rm -rf ([^"]*)', said) or re.search(r"(\S+) is of ano", said)
-                assert all(path.startswith(str(site.top)) for path in paths[1].split())
-                subprocess.run(["rm", "-rf", *paths[1].split()], check=True)
+                advice = re.search(r"systemctl stop magpied; (.*)|(\S+) is of another", said)
+                command = advice[1] or "rm -r " + advice[2]
+                assert all(w.startswith(str(site.top)) for w in command.split() if "/" in w)
+                subprocess.run(command, shell=True, check=True)
+                tap.is_(gateway_files(), kept, "it leaves the gateway on the node's machine")
                 tap.is_(site.install(*role)[0], 0, "the advice works")
 
 
@@ -227,9 +235,10 @@ def only_a_later_rotation_replaces_a_key():
 
 
 def gateway_refuses_another_cluster_after_a_rotation_in_either():
-    for stamps in (5, 6), (6, 5):
+    """The second cluster may have the addresses of the first."""
+    for stamps, second in itertools.product(((5, 6), (6, 5)), ("N2", "N1")):
         with Site() as site:
-            for node, stamp, letter in zip(("N1", "N2"), stamps, "AB"):
+            for node, stamp, letter in zip(("N1", second), stamps, "AB"):
                 shutil.rmtree(site.cache, ignore_errors=True)
                 site.init(node)
                 (site.cache / "node/cluster.keys").write_text(f"stamp {stamp}\n{letter * 42}A=\n")
@@ -237,7 +246,7 @@ def gateway_refuses_another_cluster_after_a_rotation_in_either():
                 before = files(site.top)
                 code, said = site.install("gateway-default", "g")
             tap.ok(code == 2 and "another cluster" in said and files(site.top) == before,
-                   f"stamps {stamps}", said)
+                   f"stamps {stamps}, {second}", said)
 
 
 def failed_start_gives_the_reason_and_disables_the_unit():
@@ -256,6 +265,32 @@ def failed_start_gives_the_reason_and_disables_the_unit():
             tap.ok(code == 3 and want in said and "is now disabled" in said, want, said)
             tap.is_((site.top / "calls").read_text().splitlines()[-1], "disable --now " + unit,
                     unit)
+
+
+def start_ends_if_the_other_nodes_have_another_key():
+    """The script stands in for a systemd that waits without end."""
+    with Site() as site:
+        site.init("N1")
+        (site.top / "systemctl").write_text(
+            '#!/bin/sh\necho "$@" >> calls\ncase $1 in restart) exec sleep 100 ;;\n'
+            "show) echo waiting: no cluster key in common ;; esac\n")
+        (site.top / "journalctl").write_text("#!/bin/sh\n")
+        for name in "systemctl", "journalctl":
+            (site.top / name).chmod(0o755)
+        code, said = site.install("node", "m", NET + "1", "--start",
+                                  PATH=f"{site.top}:/usr/bin:/bin")
+        tap.ok(code == 3 and "another cluster key" in said and said.endswith("with --start\n"),
+               "it gives the reason", said)
+        tap.is_((site.top / "calls").read_text().splitlines()[-1], "disable --now magpied",
+                "nothing stays enabled")
+
+
+def unchanged_gateway_is_told_about_rotations():
+    with Site() as site:
+        site.init("N1")
+        said = [site.install("gateway-default", "g") for _ in range(2)]
+        tap.is_([(code, "missed a key rotation" in text) for code, text in said],
+                [(0, False), (0, True)], "only by a run that changes nothing")
 
 
 def file_of_the_package_is_no_edit():
@@ -294,4 +329,5 @@ if __name__ == "__main__":
              second_attempt_is_told_how_to_go_on, only_a_later_rotation_replaces_a_key,
              gateway_refuses_another_cluster_after_a_rotation_in_either,
              failed_start_gives_the_reason_and_disables_the_unit, file_of_the_package_is_no_edit,
-             purge_removes_what_install_wrote])
+             start_ends_if_the_other_nodes_have_another_key,
+             unchanged_gateway_is_told_about_rotations, purge_removes_what_install_wrote])

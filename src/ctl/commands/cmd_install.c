@@ -14,6 +14,7 @@
 #include "ctl/setup/machines.h"
 #include "ctl/setup/memory_share.h"
 #include "ctl/setup/secrets.h"
+#include "ctl/setup/teams.h"
 #include "ctl/setup/unit_start.h"
 #include "encoding/config_line.h"
 #include "encoding/tar.h"
@@ -30,10 +31,11 @@ struct install {
     struct file_set files; /* of this machine */
     const char *source;    /* the role's folder, or "-" for the archive */
     struct buf archive;
-    const char *etc;      /* the directory for configurations, relative to the root */
-    bool has_other_seeds; /* the folder's join shares no address with that of the last run */
-    const char *cure;     /* how to start anew on a machine that has another cluster's files */
-    bool is_plain;        /* the source has no secrets */
+    const char *etc;          /* the directory for configurations, relative to the root */
+    bool is_other_folder;     /* than that of the last run, judging by a gateway's configuration */
+    const char *cure;         /* how to start anew on a machine that has another cluster's files */
+    const char *cure_command; /* too long for the error text; may be NULL */
+    bool is_plain;            /* the source has no secrets */
 };
 
 /* Returns a file of the source, or NULL. The paths of an archive never reach the file system. */
@@ -166,6 +168,9 @@ conf_install(struct install *in, const char *name, const char *text, const char 
 static void
 other_cluster_fail(struct install *in, const char *name)
 {
+    if (in->cure_command && !in->files.error) {
+        fprintf(stderr, "    %s\n", in->cure_command);
+    }
     file_set_fail(&in->files, "%s/%s is of another cluster; %s", in->files.root, name, in->cure);
 }
 
@@ -175,12 +180,12 @@ static void
 keys_choose(struct install *in, const char *target, const char *text, usec_t own, usec_t offered)
 {
     struct file_set *s = &in->files;
-    const char *why = own > offered
-                          ? "the folder's keys are outdated, so a new machine cannot join: copy a "
-                            "node's key file to node/cluster.keys, and run init again"
-                          : "it was made by hand";
+    const char *why =
+        own > offered
+            ? "the folder's keys are outdated, so a new machine cannot join: " SECRETS_FOLDER_UPDATE
+            : "it was made by hand";
 
-    if (in->has_other_seeds || (own > 0 && offered == own)) {
+    if (in->is_other_folder || (own > 0 && offered == own)) {
         other_cluster_fail(in, target);
     } else if (own > 0 && offered > own) {
         file_set_put(s, target, text, FILE_SET_STATE);
@@ -207,7 +212,9 @@ keys_install(struct install *in, const char *name, const char *target)
     } else if (keyring_parse(file_set_slice(present), &own, NULL)) {
         file_set_fail(s, "%s/%s is not a key file; move it away", s->root, target);
     } else if (own.tenant[0] != '\0' && strcmp(own.tenant, offered.tenant) != 0) {
-        file_set_fail(s, "%s/%s is of another team; %s", s->root, target, in->cure);
+        file_set_fail(s,
+                      "%s/%s is of another team; remove that file, and install again with --start",
+                      s->root, target);
     } else if (keyring_digest(&own) != keyring_digest(&offered)) {
         keys_choose(in, target, text, own.stamp, offered.stamp);
     }
@@ -256,10 +263,13 @@ member_install(struct install *in, const char *conf, const char *host)
                       machines_role_name(role));
         return;
     }
-    in->cure = file_set_text(s,
-                             "to delete this node with its data, run \"systemctl stop magpied; "
-                             "rm -rf %s/etc/magpie %s/var/lib/magpie\", and install again",
-                             s->root, s->root);
+    in->cure = "to delete that cluster with its data, first run the command above on all of its "
+               "nodes, and then install again";
+    in->cure_command =
+        file_set_text(s,
+                      "systemctl stop magpied; rm -rf %s/var/lib/magpie; find "
+                      "%s/etc/magpie -maxdepth 1 -type f ! -name '*gateway*' -delete",
+                      s->root, s->root);
     profile_install(in);
     if (!in->is_plain) {
         keys_install(in, "cluster.keys", "var/lib/magpie/.cluster.keys");
@@ -297,15 +307,19 @@ lists_overlap(const char *a, const char *b)
     return false;
 }
 
-/* A gateway has no certificate that would name its cluster. */
+/* A gateway has no certificate that would name its cluster. A folder of an older init has no mark
+ * either, so the seeds count too. earlier is NULL in the first run. */
 static bool
-seeds_have_all_changed(struct install *in, const char *conf)
+gateway_conf_is_of_other_folder(struct file_set *s, const char *earlier, const char *conf)
 {
-    struct file_set *s = &in->files;
-    const char *record = file_set_get(s, record_name(in, "magpied-gateway.conf"));
-    const char *earlier = conf_text_value(s, record, SETTING_join);
+    const char *seeds = conf_text_value(s, earlier, SETTING_join);
+    const char *mark = strstr(conf, TEAMS_CLUSTER_MARK);
 
-    return earlier && !lists_overlap(earlier, conf_text_value(s, conf, SETTING_join));
+    if (earlier && mark &&
+        !strstr(earlier, file_set_copy(s, slice_before(file_set_slice(mark), '\n')))) {
+        return true;
+    }
+    return seeds && !lists_overlap(seeds, conf_text_value(s, conf, SETTING_join));
 }
 
 static void
@@ -313,17 +327,25 @@ gateway_install(struct install *in, const char *conf, bool starts)
 {
     struct file_set *s = &in->files;
     const char *node_conf = starts ? file_set_get(s, "etc/magpie/magpie.conf") : NULL;
+    const char *earlier = file_set_get(s, record_name(in, "magpied-gateway.conf"));
+    const char *keys = file_set_get(s, GATEWAY_KEYS);
 
     (void)conf_text_parse(s, "magpied-gateway.conf", conf);
     if (conf_text_value(s, node_conf, SETTING_join)) {
         file_set_fail(s, "--start would stop this machine's node; leave it out");
     }
     in->cure = "to change this gateway, remove that file, and install again with --start";
-    in->has_other_seeds = seeds_have_all_changed(in, conf);
+    in->is_other_folder = gateway_conf_is_of_other_folder(s, earlier, conf);
     if (!in->is_plain) {
         keys_install(in, "tenant.keys", GATEWAY_KEYS);
-    } else if (file_set_get(s, GATEWAY_KEYS)) {
+    } else if (keys) {
         other_cluster_fail(in, GATEWAY_KEYS);
+    }
+    if (keys && earlier && strcmp(earlier, conf) == 0 &&
+        strcmp(keys, source_need(in, "tenant.keys")) == 0) {
+        file_set_notify(s,
+                        "the gateway has these files already; if it has missed a key rotation, "
+                        "the folder is outdated too: " SECRETS_FOLDER_UPDATE ", and install again");
     }
     conf_install(in, "magpied-gateway.conf", conf, PACKAGE_GATEWAY);
 }

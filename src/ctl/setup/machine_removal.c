@@ -158,6 +158,11 @@ machine_removal_replace(struct file_set *s, struct machines *all, const char *wo
 
     if (strcmp(host, next_host) == 0) {
         file_set_fail(s, "--replace %.99s: the address stays, so just install the folder", word);
+    } else if (old && machines_find(all, next_host)) {
+        file_set_fail(s,
+                      "--replace %.99s: NEW is in the cluster already; name a new machine, or "
+                      "use --remove",
+                      word);
     } else if (old && next.len > 0) {
         machines_add(all, s,
                      old->zone && !names_zone ? file_set_text(s, "%s@%s", next_host, old->zone)

@@ -7,7 +7,8 @@
 #include <sys/random.h>
 
 /* Starts a line before our certificates, which lists their names. PEM readers skip that line. */
-#define OWN_MARK "For "
+#define REMOVED_TEAMS "removed-teams"
+#define OWN_MARK      "For "
 
 bool
 secrets_is_plain(struct file_set *s)
@@ -64,6 +65,36 @@ keys_write(struct file_set *s, const char *name, const struct keyring *ring)
     buf_free(&text);
 }
 
+/* Returns the line of REMOVED_TEAMS for a team and the cluster key that is in use. */
+static const char *
+removal_line(struct file_set *s, const char *team, const struct keyring *cluster)
+{
+    return file_set_text(s, "%016llx %s", (unsigned long long)cluster->key[0].id, team);
+}
+
+static bool
+removal_is_recorded(struct file_set *s, const char *line)
+{
+    const char *lines = file_set_get(s, REMOVED_TEAMS);
+
+    return lines && strstr(lines, file_set_text(s, "%s\n", line));
+}
+
+void
+secrets_retire_team(struct file_set *s, const char *team)
+{
+    struct keyring cluster;
+
+    if (keys_read(s, "node/cluster.keys", &cluster) &&
+        !removal_is_recorded(s, removal_line(s, team, &cluster))) {
+        file_set_append(s, REMOVED_TEAMS, removal_line(s, team, &cluster));
+    }
+    file_set_notify(s, file_set_text(s,
+                                     "the old gateways of %s would work again for a later team "
+                                     "of that name; run magpiectl keys rotate before you reuse it",
+                                     team));
+}
+
 void
 secrets_derive_keys(struct file_set *s, const char *name, const char *team)
 {
@@ -71,6 +102,13 @@ secrets_derive_keys(struct file_set *s, const char *name, const char *team)
 
     if (!keys_read(s, "node/cluster.keys", &cluster)) {
         return;
+    }
+    if (team && !file_set_get(s, name) && removal_is_recorded(s, removal_line(s, team, &cluster))) {
+        file_set_notify(s, file_set_text(s,
+                                         "the gateways of the removed team %s will work again; "
+                                         "to lock them out, do this before you install: run "
+                                         "magpiectl keys rotate, " SECRETS_FOLDER_UPDATE,
+                                         team));
     }
     derived = cluster;
     if (team && !keyring_derive(&cluster, team, &derived)) {

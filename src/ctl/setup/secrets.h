@@ -8,7 +8,9 @@
 
 /* This file is in each role's folder of a cluster without secrets. So a secure folder never becomes
  * a plain one by losing a file. */
-#define SECRETS_PLAIN "plain"
+#define SECRETS_PLAIN         "plain"
+/* The advice for a folder that has missed a key rotation. */
+#define SECRETS_FOLDER_UPDATE "copy a node's key file to node/cluster.keys, run init again"
 
 bool secrets_is_plain(struct file_set *s);
 /* Writes that file for a role. */
@@ -22,6 +24,9 @@ void secrets_create(struct file_set *s, const struct machines *all, const char *
 /* Derives a key file from node/cluster.keys: that of a team, or a copy if team is NULL. Replaces
  * the file only if node/cluster.keys is from a later key rotation. */
 void secrets_derive_keys(struct file_set *s, const char *name, const char *team);
+/* Records that a team is gone, and tells the operator that its name would make its key valid again.
+ * secrets_derive_keys() repeats that if the name returns before a key rotation. */
+void secrets_retire_team(struct file_set *s, const char *team);
 /* Returns the first password of a login in node/users, or NULL. */
 const char *secrets_find_login(struct file_set *s, const char *user);
 /* Removes all lines of a login from node/users. */

@@ -33,6 +33,7 @@ secrets_remove(struct file_set *s, const char *team)
     if (team_is_in_pools(s, team)) {
         file_set_fail(s, POOLS_TEXT_FILE " has %s with %% codes; write it in letters", team);
     }
+    secrets_retire_team(s, team);
     secrets_remove_login(s, team);
     file_set_remove(s, teams_keys_name(s, team));
     file_set_remove(s, teams_conf_name(s, team));

@@ -1,4 +1,5 @@
 #include "ctl/setup/teams.h"
+#include "base/hash.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/setup/conf_text.h"
 #include "ctl/setup/reserves.h"
@@ -284,11 +285,13 @@ teams_add(struct file_set *s, const char *word, const char *cluster)
 {
     size_t len = strcspn(word, "=");
     const char *team = file_set_copy(s, slice_of(word, len)), *pool = team;
+    struct slice ca = file_set_slice(file_set_get(s, "node/ca.pem"));
     const char *conf =
         file_set_text(s,
-                      "# A gateway that gives its clients one team's rights; see magpie.conf(5).\n"
+                      "# A gateway that gives its clients one team's rights; see "
+                      "magpie.conf(5).\n" TEAMS_CLUSTER_MARK "%016llx\n"
                       "%s" GATEWAY_LINES "cluster_keys = /var/lib/magpied-gateway/tenant.keys\n",
-                      cluster);
+                      (unsigned long long)hash_bytes(ca.ptr, ca.len), cluster);
 
     if (!teams_is_name(team)) {
         file_set_fail(s, "--team %.64s: " TEAMS_NAME_RULE, team);

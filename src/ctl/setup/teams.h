@@ -9,9 +9,11 @@
 #pragma once
 #include "ctl/setup/pools_text.h"
 
-#define TEAMS_DEFAULT   "default"
-#define TEAMS_GATEWAY   "gateway-" /* and a team: the folder of its gateway */
-#define TEAMS_NAME_RULE "a name consists of a-z, 0-9, _ and -, and is not admin or region"
+#define TEAMS_DEFAULT      "default"
+#define TEAMS_GATEWAY      "gateway-" /* and a team: the folder of its gateway */
+/* Begins the comment in a gateway's file that names the cluster. It outlasts key rotations. */
+#define TEAMS_CLUSTER_MARK "# magpiectl install recognizes the cluster by this line: "
+#define TEAMS_NAME_RULE    "a name consists of a-z, 0-9, _ and -, and is not admin or region"
 
 /* True if a team may have this name. */
 bool teams_is_name(const char *team);
