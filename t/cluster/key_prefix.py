@@ -408,6 +408,22 @@ def rights_apply_to_complete_keys(w):
                "the error names a wrong key_prefix")
 
 
+def prefix_outside_the_pools_is_a_finding(w):
+    """If the prefix admits some keys of a pool, only a refusal shows that it is wrong."""
+    def findings(gateway):
+        return gateway.once(b"stats findings\r\n")
+
+    with w.c.gateway("--tenant=shop", "--key-prefix=elsewhere:") as wrong, \
+            w.c.gateway("--tenant=shop", "--key-prefix=shop") as short, \
+            started(w.c, "--tenant=shop", "--key-prefix=shop:1:") as right:
+        tap.ok(wait_until(lambda: b"shop for the gateway's key_prefix" in findings(wrong)),
+               "without any command", findings(wrong))
+        tap.ok(wait_until(lambda: short.once(b"get k\r\n") and
+                          b"tenant_refused" in findings(short)),
+               "a prefix that is too short")
+        tap.ok(b"tenant_unnamed" not in findings(right) + findings(short), "some keys work there")
+
+
 def login_works(w):
     """Its "set" stores nothing."""
     with w.c.gateway(w.files.options[1], "--key-prefix=bank:") as gateway:
@@ -472,7 +488,8 @@ def main():
                          many_long_keys_return, mset_is_refused_as_a_whole, discovery_works,
                          nodes_have_the_prefix, deletions_stay_inside,
                          events_and_statistics_have_no_prefix,
-                         rights_apply_to_complete_keys, login_works,
+                         rights_apply_to_complete_keys, prefix_outside_the_pools_is_a_finding,
+                         login_works,
                          misses_of_the_gateway_have_the_key, wrong_values_are_refused,
                          retries_keep_the_key):
             tap.guarded(function, world)

@@ -218,6 +218,27 @@ tenant_state_of(const struct node *n, struct slice login, struct slice forced)
 }
 
 bool
+tenant_lacks_prefix(const struct node *n, struct slice forced, struct slice prefix)
+{
+    struct tenant t = { .node = n, .login = SLICE(""), .forced = forced };
+
+    tenant_resolve(&t);
+    if (prefix.len == 0 || t.state != TENANT_NAMED || tenant_reads(&t, prefix)) {
+        return false;
+    }
+    for (const struct tenant_limit *l = t.limit; l < t.limit + t.limit_count; l++) {
+        for (unsigned i = 0; i < l->pools->prefix_count; i++) {
+            struct slice longer = l->pools->prefix[i].bytes;
+
+            if (slice_starts(longer, prefix) && tenant_reads(&t, longer)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+bool
 tenant_may_be_operator(const struct node *n, struct slice login, struct slice forced)
 {
     struct tenant t = { .node = n, .login = login, .forced = forced };

@@ -58,6 +58,8 @@ struct slice tenant_of_gateway(const struct node *n);
 bool tenant_is_bypassed(const struct node *n);
 /* Returns the state that a client with these names has now. Any thread. */
 enum tenant_state tenant_state_of(const struct node *n, struct slice login, struct slice forced);
+/* True if pools name the tenant, but give it no key that begins with the prefix. Any thread. */
+bool tenant_lacks_prefix(const struct node *n, struct slice forced, struct slice prefix);
 /* True if this login has all rights, or may repair the process. Any thread. */
 bool tenant_may_be_operator(const struct node *n, struct slice login, struct slice forced);
 /* True if t may repair an isolated node, and that node's pools give the key to no tenant. */

@@ -61,7 +61,10 @@ logins_check(struct finding_list *l, const struct node *n)
     struct login_name name;
 
     if (forced.len > 0 && tenant_state_of(n, SLICE(""), forced) == TENANT_UNNAMED) {
-        finding_list_add(l, FINDING_tenant_unnamed, 0, "%.*s", FINDING_LIST_ARG(forced));
+        finding_list_add(l, FINDING_tenant_unnamed, 0, "%.*s\t", FINDING_LIST_ARG(forced));
+    } else if (forced.len > 0 && tenant_lacks_prefix(n, forced, settings_key_prefix(n->settings))) {
+        finding_list_add(l, FINDING_tenant_unnamed, 0, "%.*s\t for the gateway's key_prefix",
+                         FINDING_LIST_ARG(forced));
     }
     if (t->in_force != NULL && !l->is_gateway) {
         tenants_check(l, n, t);
