@@ -150,7 +150,7 @@ def move_that_does_nothing_fails_without_a_connected_client(net, c):
         status, _, said = takeover(gateway, old, "--move", "true")
         tap.ok(status == SPLIT and SECOND + ":11211 still leads to the old server" in said,
                "the address is named", said)
-        tap.is_(takeover(gateway, old, "--resume", "--move", MOVE)[0], DONE, "a real move ends well")
+        tap.is_(takeover(gateway, old, "--resume", "--move", MOVE)[0], DONE, "a real move works")
         tap.is_(reads(net, APPLICATION, SECOND), (gateway.pid, b"value"), "and moves the client")
 
 
