@@ -205,7 +205,7 @@ def region_that_starts_empty_during_a_cut_has_lost_its_deletes():
             tap.is_((count(r["eu"], ROWS[:200]), count(r["eu"], ROWS[200:])),
                     (0 if is_used else 200, 800), f"eu drops what us has filled; used: {is_used}")
             for name in r.names:
-                tap.ok(poll(lambda: "region_lost_changes" in findings(r[name])),
+                tap.ok(poll(lambda name=name: "region_lost_changes" in findings(r[name])),
                        name + " warns that logouts are lost")
 
 
@@ -227,7 +227,7 @@ def quick_return_without_data_is_noted():
 def return_without_data_after_a_cut_is_a_lasting_warning():
     for is_one_way in True, False:
         with Regions("eu", "us", nodes=2) as r:
-            def warns(what):
+            def warns(what, is_one_way=is_one_way):
                 is_in_sync(r, what)
                 tap.ok(poll(lambda: returns_named(r["eu"]) == {"region_lost_changes"}),
                        f"eu warns {what}; one way: {is_one_way}", returns_named(r["eu"]))
