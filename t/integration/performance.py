@@ -144,17 +144,20 @@ def hits_kept_follow_from_the_miss_ratios():
 
 def readme_repeats_the_figures_of_the_tables():
     readme = " ".join(Path(TOP, "README.md").read_text().split())
+    kept = "overview gains", "[hits kept in the first reads"
     for claim, *cells in (
-            ("keep %.0f %% of their hits", "full", "hits that survive", (2,)),
-            ("memcached keep %.0f %%", "full", "hits that survive", (3,)),
+            ("keeps %.0f %% of its hits", *kept, (1,)),
+            ("memcached keep %.0f %%", *kept, (2,)),
             ("%.1f times memcached's items", "compression", "JSON, sessions and text", (3,)),
             ("%.1f times if they do not compress", "compression", "random bytes", (3,)),
-            ("%.1f of memcached's CPU", "speed", "get, depth 32", (2,)),
-            ("%.1f times the CPU", "deployed", "encrypted: light get", (2,)),
-            ("%.1f times at full load", "deployed", "encrypted: get", (2,)),
-            ("%.1f times that of sharded memcached", "deployed direct",
-             "ketama, encrypted: light get", (2,)),
-            ("a lone get %.1f", "speed", "unpipelined get, 50", (2,))):
+            ("%.1f times the CPU of memcached's proxy", "overview proxies",
+             "gateway, compared with memcached's", (1,)),
+            ("%.1f times the CPU of a direct memcached", "overview hop", "gateway", (1,)),
+            ("%.1f times with encryption", "overview hop", "encrypted gateway", (1,)),
+            ("that becomes %.1f", "overview gateways", "30 gateways and", (1,)),
+            ("and %.1f times.", "overview gateways", "30 encrypted gateways and", (1,)),
+            ("%.1f times the CPU of sharded memcached", "overview hashing", "cluster", (1,)),
+            ("needs %.1f times memcached's.", "overview single", "one node with io", (1,))):
         words = claim % tuple(overview.figures(PAGE + OVERVIEW.read_text(), *cells))
         tap.ok(words in readme, "the README says: " + words)
 
