@@ -152,6 +152,8 @@ def readme_repeats_the_figures_of_the_tables():
             ("%.1f times if they do not compress", "compression", "random bytes", (3,)),
             ("%.1f times the CPU of memcached's proxy", "overview proxies",
              "gateway, compared with memcached's", (1,)),
+            ("%.1f times that of twemproxy", "overview proxies",
+             "gateway, compared with twemproxy", (1,)),
             ("%.1f times the CPU of a direct memcached", "overview hop", "gateway", (1,)),
             ("%.1f times with encryption", "overview hop", "encrypted gateway", (1,)),
             ("that becomes %.1f", "overview gateways", "30 gateways and", (1,)),
