@@ -42,7 +42,7 @@ MAGPIE_ENABLE([sanitizers], [AddressSanitizer and UndefinedBehaviorSanitizer])
 MAGPIE_ENABLE([tsan], [ThreadSanitizer; the tests are then those of t/stress])
 MAGPIE_ENABLE([coverage], [gcov counters])
 MAGPIE_ENABLE([werror], [warnings are errors])
-MAGPIE_ENABLE([pgo], [make trains magpied, and optimizes it by that profile; needs GCC 10])
+MAGPIE_ENABLE([pgo], [make trains magpied, and optimizes it by that profile; needs GCC 10 or later])
 
 AS_IF([test $enable_sanitizers$enable_tsan = yesyes],
     [AC_MSG_ERROR([--enable-sanitizers and --enable-tsan exclude each other])])
@@ -59,7 +59,9 @@ AS_IF([test $enable_pgo = yes], [
 #if defined __clang__ || __GNUC__ < 10
 #error no -fprofile-partial-training
 #endif
-int is_gcc;]])], [], [AC_MSG_ERROR([--enable-pgo needs GCC 10 or later])])])
+int is_gcc;]])], [], [AC_MSG_ERROR([--enable-pgo needs GCC 10 or later])])
+    AC_CHECK_FUNC([makecontext], [],
+        [AC_MSG_ERROR([--enable-pgo needs makecontext(), which glibc has and musl lacks])])])
 
 # --- flags ------------------------------------------------------------------
 
@@ -277,7 +279,7 @@ AC_SUBST([SYSTEMD_LINES])
 AC_CONFIG_FILES([Makefile])
 AC_OUTPUT
 
-AC_MSG_NOTICE([magpie $PACKAGE_VERSION: CC=$CC CFLAGS="$CFLAGS$MODE_CFLAGS"])
+AC_MSG_NOTICE([magpie $PACKAGE_VERSION: CC=$CC CFLAGS="$CFLAGS$MODE_CFLAGS" pgo=$enable_pgo])
 AS_IF([test $enable_sanitizers$enable_tsan = nono], [seccomp_needs=libseccomp-dev],
     [seccomp_needs="a build without sanitizers"])
 MAGPIE_LEFT_OUT([test "$have_seccomp" != yes], [the seccomp filter of system calls],

@@ -14,6 +14,7 @@
 #include "rig.h"
 
 #include <gcov.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -24,8 +25,10 @@
 #define STEP       200 /* usec between two rounds */
 #define HOT_KEYS   2000
 #define ALL_KEYS   400000
+#define DOCUMENTS  8000
 #define MULTI_KEYS 20
 #define SMALL      300 /* bytes */
+#define DOCUMENT   4000
 #define LARGE      20000
 #define BINARY_GET 0x00
 #define BINARY_SET 0x01
@@ -49,7 +52,7 @@ say_value(struct buf *out, size_t bytes)
 
     while (out->len < end) {
         lockstep_need(buf_printf(out, "{\"id\":%u,\"plan\":\"basic\",\"roles\":[\"reader\"]},",
-                                 (unsigned)(rng_next(&rng) % 1000)),
+                                 (unsigned)rng_next(&rng)),
                       "out of memory");
     }
     out->len = end;
@@ -89,25 +92,31 @@ ask_set_any(struct buf *out)
 }
 
 static void
-say_multiget(struct buf *out, unsigned keys)
+ask_set_document(struct buf *out)
 {
-    say(out, "get #", key_among(keys));
+    say_set(out, 2 * ALL_KEYS + key_among(DOCUMENTS), DOCUMENT);
+}
+
+static void
+say_multiget(struct buf *out, unsigned first, unsigned keys)
+{
+    say(out, "get #", first + key_among(keys));
     for (unsigned i = 2; i < MULTI_KEYS; i++) {
-        say(out, " #", key_among(keys));
+        say(out, " #", first + key_among(keys));
     }
-    say(out, " #\r\n", key_among(keys));
+    say(out, " #\r\n", first + key_among(keys));
 }
 
 static void
 ask_multiget(struct buf *out)
 {
-    say_multiget(out, HOT_KEYS);
+    say_multiget(out, 0, HOT_KEYS);
 }
 
 static void
-ask_multiget_any(struct buf *out)
+ask_documents(struct buf *out)
 {
-    say_multiget(out, ALL_KEYS);
+    say_multiget(out, 2 * ALL_KEYS, DOCUMENTS);
 }
 
 static void
@@ -154,12 +163,12 @@ static const struct workload {
     void (*ask)(struct buf *out);
     unsigned rounds, clients, depth;
 } workloads[] = {
-    { ask_get, 20000, 1, 1 },        { ask_get, 500, CLIENTS, 1 }, { ask_get, 100, 4, 32 },
-    { ask_set, 4000, 1, 1 },         { ask_set, 300, CLIENTS, 1 }, { ask_set, 50, 4, 32 },
-    { ask_multiget, 500, 2, 1 },     { ask_other, 3000, 1, 1 },    { ask_other, 50, 4, 16 },
-    { ask_large, 400, 2, 1 },        { ask_binary, 1500, 1, 1 },   { ask_binary, 50, 4, 16 },
+    { ask_get, 20000, 1, 1 },         { ask_get, 500, CLIENTS, 1 }, { ask_get, 100, 4, 32 },
+    { ask_set, 4000, 1, 1 },          { ask_set, 300, CLIENTS, 1 }, { ask_set, 50, 4, 32 },
+    { ask_multiget, 500, 2, 1 },      { ask_other, 3000, 1, 1 },    { ask_other, 50, 4, 16 },
+    { ask_large, 400, 2, 1 },         { ask_binary, 1500, 1, 1 },   { ask_binary, 50, 4, 16 },
     { ask_set_any, 400, 4, 32 }, /* fills the memory, so that values are compressed and evicted */
-    { ask_multiget_any, 500, 2, 1 },
+    { ask_set_document, 1000, 4, 4 }, { ask_documents, 500, 2, 1 },
 };
 
 /* Reads all replies. A failed command would train the wrong code. */
@@ -206,6 +215,38 @@ workload_run(const struct workload *w, struct rig_server *s)
     buf_free(&out);
 }
 
+/* Exits unless the server's statistic is above 0. */
+static void
+need_counted(struct rig_server *s, const char *question, const char *statistic)
+{
+    static char reply[1 << 16];
+    int fd = rig_connect(s);
+
+    lockstep_need(send(fd, question, strlen(question), 0) > 0, "send() failed");
+    rig_run(STEP);
+    ssize_t n = recv(fd, reply, sizeof reply - 1, 0);
+
+    reply[n > 0 ? n : 0] = '\0';
+    const char *at = strstr(reply, statistic);
+
+    if (at == NULL || strtoull(at + strlen(statistic), NULL, 10) == 0) {
+        fprintf(stderr, "train: the statistic%sis 0 in:\n%s", statistic, reply);
+        exit(EXIT_FAILURE);
+    }
+    (void)close(fd);
+}
+
+/* Exits if the workloads no longer reach the code that they are meant to train. */
+static void
+need_trained(struct rig_server *s)
+{
+    need_counted(s, "stats\r\n", " get_hits ");
+    need_counted(s, "stats\r\n", " evictions ");
+#ifdef MAGPIE_ZSTD
+    need_counted(s, "stats compression\r\n", " decompressions ");
+#endif
+}
+
 static void
 train(void)
 {
@@ -216,8 +257,8 @@ train(void)
     }
     rng_init(&rng, 1);
     struct rig_cluster plain = rig_cluster(false), encrypted = rig_cluster(true);
-    struct rig_server *targets[] = { plain.gateway, encrypted.gateway, rig_single(),
-                                     plain.node[0] };
+    struct rig_server *single = rig_single();
+    struct rig_server *targets[] = { plain.gateway, encrypted.gateway, single, plain.node[0] };
     const size_t target_count = sizeof targets / sizeof(struct rig_server *);
 
     for (int i = 0; i < 10; i++) {
@@ -232,6 +273,10 @@ train(void)
             workload_run(&workloads[k], targets[i]);
         }
     }
+    __gcov_dump();
+    need_trained(single);
+    need_trained(plain.node[0]);
+    need_trained(encrypted.node[0]);
 }
 
 int

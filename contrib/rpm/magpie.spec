@@ -3,6 +3,8 @@
 
 # scdoc is the only package that comes from EPEL.  "rpmbuild --without man" does not need it.
 %bcond_without man
+# "rpmbuild --without pgo" builds faster, and also with clang.
+%bcond_without pgo
 
 %global unitdir %{_prefix}/lib/systemd/system
 %global sysusers_file %{_prefix}/lib/sysusers.d/magpied.conf
@@ -72,7 +74,7 @@ magpie-bench puts load on memcached-compatible servers and compares them.
 
 %build
 %configure --docdir=%{manualdir} --with-pcap --with-sasl --with-seccomp --with-uring \
-    --enable-pgo --with-zstd --with-systemdsystemunitdir=%{unitdir} \
+    %{?with_pgo:--enable-pgo} --with-zstd --with-systemdsystemunitdir=%{unitdir} \
     --with-systemd-version=%{oldest_systemd} %{!?with_man:ac_cv_path_SCDOC=no}
 %make_build
 
