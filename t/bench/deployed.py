@@ -68,7 +68,7 @@ def documents(settings: Settings, stack: contextlib.ExitStack, is_ours: bool) ->
 def crowd(name: str, is_encrypted: bool) -> Setup:
     return Setup("%s, %d gateways" % (name, CROWD), [LIGHT, GET], {
         OURS: partial(gated, is_encrypted=is_encrypted, gateways=CROWD),
-        BASE: partial(memcached, clients=CROWD)})
+        BASE: partial(memcached, clients=CROWD), TWEMPROXY: partial(twemproxy, proxies=CROWD)})
 
 
 def with_option(start: Callable[..., Side], option: str) -> Start:

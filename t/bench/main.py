@@ -123,7 +123,7 @@ class Comparison(NamedTuple):
 COMPARISONS = {
     "speed": Comparison(speed.tables, ["speed"], beside_both, rounds=15, seconds=0.3),
     "deployed": Comparison(deployed.tables, list(deployed.TABLES), beside_proxy_if_installed,
-                           rounds=7, seconds=0.3),
+                           rounds=11, seconds=0.5),
     "memory": Comparison(memory.tables, ["memory"], beside_both, rounds=1, seconds=0),
     "compression": Comparison(compression.tables,
                               ["compression", "compression hits", "compression cost"], rounds=5),

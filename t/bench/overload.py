@@ -64,7 +64,7 @@ def magpie(settings: Settings, has_all: bool = False) -> Iterator[Side]:
                              peer_timeout=None, **more) as c, \
                 c.gateway(*OPTIONS, *(["--cluster-keys=" + keys] if has_all else []),
                           program=settings.ours) as gateway:
-            server.wait_until(lambda: three.Proxied.answers(gateway.port))
+            server.wait_until(lambda: three.answers(gateway.port))
             yield Side([gateway.port], [node.pid for node in c.running()],
                        9000 if has_all and not settings.is_short else 900)
 

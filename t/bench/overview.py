@@ -64,6 +64,11 @@ COSTS = {
         Cost("encrypted gateway, compared with twemproxy", "deployed", "encrypted", TWEMPROXY),
         Cost("encrypted gateway, compared with memcached's proxy", "deployed", "encrypted", PROXY),
     ]),
+    "overview many proxies": Costs("CPU, as a ratio to 30 twemproxies and their servers", GETS, [
+        Cost("30 gateways and their nodes", "deployed", "plain, 30 gateways", TWEMPROXY),
+        Cost("30 encrypted gateways and their nodes", "deployed", "encrypted, 30 gateways",
+             TWEMPROXY),
+    ]),
     "overview hop": Costs(DIRECT, LOADS, [
         Cost("the least that a hop costs: a bare proxy, and servers that store nothing",
              "deployed proxies", "bare proxy"),

@@ -9,7 +9,7 @@ import base64
 import os
 import subprocess
 import tempfile
-from contextlib import ExitStack, closing
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, NamedTuple, Sequence
 
@@ -21,7 +21,7 @@ import harness
 import server
 import values
 from harness import Settings
-from three import NODES, Proxied
+from three import NODES, start_twemproxy
 
 OPTIONS = ("-t", "1", "-m", "256")
 NO_URING = "--io-uring=no"
@@ -194,12 +194,12 @@ def proxied(settings: Settings, stack: ExitStack, is_unix: bool = False) -> Side
     return Side([client(settings, proxy)], stores, [proxy])
 
 
-def twemproxy(settings: Settings, stack: ExitStack) -> Side:
-    """Three memcached behind twemproxy, which keeps one copy."""
+def twemproxy(settings: Settings, stack: ExitStack, proxies: int = 1) -> Side:
+    """Three memcached behind proxies that have one client each. twemproxy keeps one copy."""
     installed("NUTCRACKER", "nutcracker")
-    running = stack.enter_context(closing(Proxied(settings, OPTIONS)))
-    *stores, proxy = (Process(pid, running.ports[0]) for pid in running.pids)
-    return Side([client(settings, proxy)], stores, [proxy])
+    stores = shards(settings, stack)
+    fronts = [Process(*start_twemproxy(stack, stores)) for _ in range(proxies)]
+    return Side([client(settings, one) for one in fronts], stores, fronts)
 
 
 def bare(settings: Settings, stack: ExitStack, has_tls: bool = False) -> Side:

@@ -209,7 +209,7 @@ class Servers:
                                                           program=settings.ours))
                         for _ in range(GATEWAYS)]
             nodes.rest()
-            if not cluster.poll(lambda: all(three.Proxied.answers(one.port) for one in gateways)):
+            if not cluster.poll(lambda: all(three.answers(one.port) for one in gateways)):
                 raise harness.Failed("a gateway does not serve")
             memcached = stack.enter_context(server.Server(*three.OPTIONS, program=settings.theirs))
             valkey = stack.enter_context(Redis(program=settings.valkey))

@@ -39,41 +39,47 @@ def proxy_version() -> str:
     return said.split("\n")[0].replace("This is ", "")
 
 
+def answers(port: int) -> bool:
+    """True if a request goes through the proxy."""
+    try:
+        with server.Conn(socket.create_connection(("127.0.0.1", port), 1)) as conn:
+            return conn.set(b"k", b"v") == b"STORED\r\n"
+    except OSError:
+        return False
+
+
+def start_twemproxy(stack: contextlib.ExitStack, servers: list[server.Server]) -> tuple[int, int]:
+    """Starts a twemproxy in front of the servers, and returns its pid and its port."""
+    nutcracker = harness.program("NUTCRACKER", "nutcracker")
+    port, statistics_port = cluster.free_ports(2)
+    folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="magpie-bench-"))
+    path = os.path.join(folder, "nutcracker.yml")
+    with open(path, "w") as out:
+        out.write("bench:\n  listen: 127.0.0.1:%d\n  hash: fnv1a_64\n"
+                  "  distribution: ketama\n  preconnect: true\n  server_connections: 1\n"
+                  "  auto_eject_hosts: false\n  servers:\n" % port)
+        out.writelines("   - 127.0.0.1:%d:1\n" % one.port for one in servers)
+    proxy = stack.enter_context(harness.start(
+        nutcracker, "-c", path, "-s", str(statistics_port), "-a", "127.0.0.1", "-o",
+        os.path.join(folder, "log")))
+    stack.callback(proxy.terminate)
+    server.wait_until(lambda: proxy.poll() is not None or answers(port))
+    if not answers(port):
+        raise harness.Failed("nutcracker does not serve")
+    return proxy.pid, port
+
+
 class Proxied:
     """Three memcached behind twemproxy, to which all clients connect."""
 
     def __init__(self, settings: Settings, options: tuple[str, ...] = OPTIONS) -> None:
-        nutcracker = harness.program("NUTCRACKER", "nutcracker")
-        port, statistics_port = cluster.free_ports(2)
         with contextlib.ExitStack() as stack:
-            folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="magpie-bench-"))
             servers = [stack.enter_context(server.Server(*options, program=settings.theirs))
                        for _ in range(NODES)]
-            path = os.path.join(folder, "nutcracker.yml")
-            with open(path, "w") as out:
-                out.write("bench:\n  listen: 127.0.0.1:%d\n  hash: fnv1a_64\n"
-                          "  distribution: ketama\n  preconnect: true\n  server_connections: 1\n"
-                          "  auto_eject_hosts: false\n  servers:\n" % port)
-                out.writelines("   - 127.0.0.1:%d:1\n" % one.port for one in servers)
-            proxy = stack.enter_context(harness.start(
-                nutcracker, "-c", path, "-s", str(statistics_port), "-a", "127.0.0.1", "-o",
-                os.path.join(folder, "log")))
-            stack.callback(proxy.terminate)
-            server.wait_until(lambda: proxy.poll() is not None or self.answers(port))
-            if not self.answers(port):
-                raise harness.Failed("nutcracker does not serve")
+            pid, port = start_twemproxy(stack, servers)
             self.close = stack.pop_all().close
         self.ports = [port] * NODES
-        self.pids = [one.pid for one in servers] + [proxy.pid]
-
-    @staticmethod
-    def answers(port: int) -> bool:
-        """True if a request goes through the proxy."""
-        try:
-            with server.Conn(socket.create_connection(("127.0.0.1", port), 1)) as conn:
-                return conn.set(b"k", b"v") == b"STORED\r\n"
-        except OSError:
-            return False
+        self.pids = [one.pid for one in servers] + [pid]
 
 
 class Sharded:
