@@ -154,10 +154,13 @@ def readme_repeats_the_figures_of_the_tables():
              "gateway, compared with memcached's", (1,)),
             ("%.1f times that of twemproxy", "overview proxies",
              "gateway, compared with twemproxy", (1,)),
+            ("%.1f times the CPU of twemproxy", "overview proxies",
+             "encrypted gateway, compared with twemproxy", (1,)),
             ("%.1f times the CPU of a direct memcached", "overview hop", "gateway", (1,)),
             ("%.1f times with encryption", "overview hop", "encrypted gateway", (1,)),
             ("that becomes %.1f", "overview gateways", "30 gateways and", (1,)),
-            ("and %.1f times.", "overview gateways", "30 encrypted gateways and", (1,)),
+            ("and %.1f times,", "overview gateways", "30 encrypted gateways and", (1,)),
+            ("%.1f times the CPU of 30 twem", "overview many proxies", "30 gateways and", (1,)),
             ("%.1f times the CPU of sharded memcached", "overview hashing", "cluster", (1,)),
             ("needs %.1f times memcached's.", "overview single", "one node with io", (1,))):
         words = claim % tuple(overview.figures(PAGE + OVERVIEW.read_text(), *cells))
