@@ -19,6 +19,12 @@ magpie_own_cflags=${CFLAGS+no}
 AC_SUBST([ARFLAGS])
 
 AC_PROG_CC
+AC_COMPILE_IFELSE([AC_LANG_SOURCE([[
+#if defined __clang__ ? __clang_major__ < 22 : __GNUC__ < 16
+#error too old
+#endif
+int is_new_enough;]])], [],
+    [AC_MSG_ERROR([$CC is too old: Magpie needs GCC 16 or Clang 22 (doc/install.md, "The compiler")])])
 AM_PROG_AR
 AC_PROG_RANLIB
 AC_PROG_AWK
@@ -42,7 +48,7 @@ MAGPIE_ENABLE([sanitizers], [AddressSanitizer and UndefinedBehaviorSanitizer])
 MAGPIE_ENABLE([tsan], [ThreadSanitizer; the tests are then those of t/stress])
 MAGPIE_ENABLE([coverage], [gcov counters])
 MAGPIE_ENABLE([werror], [warnings are errors])
-MAGPIE_ENABLE([pgo], [make trains magpied, and optimizes it by that profile; needs GCC 10 or later])
+MAGPIE_ENABLE([pgo], [make trains magpied, and optimizes it by that profile; needs GCC])
 
 AS_IF([test $enable_sanitizers$enable_tsan = yesyes],
     [AC_MSG_ERROR([--enable-sanitizers and --enable-tsan exclude each other])])
@@ -56,10 +62,10 @@ AS_IF([test $enable_pgo = yes], [
     AS_IF([test $cross_compiling = yes],
         [AC_MSG_ERROR([--enable-pgo runs what it builds, so it cannot cross-compile])])
     AC_COMPILE_IFELSE([AC_LANG_SOURCE([[
-#if defined __clang__ || __GNUC__ < 10
+#ifdef __clang__
 #error no -fprofile-partial-training
 #endif
-int is_gcc;]])], [], [AC_MSG_ERROR([--enable-pgo needs GCC 10 or later])])
+int is_gcc;]])], [], [AC_MSG_ERROR([--enable-pgo needs GCC])])
     AC_CHECK_FUNC([makecontext], [],
         [AC_MSG_ERROR([--enable-pgo needs makecontext(), which glibc has and musl lacks])])])
 
@@ -259,7 +265,7 @@ AC_SUBST([CRITERION_START])
 AM_CONDITIONAL([HAVE_CRITERION], [test $have_criterion = yes])
 AC_PATH_PROG([PYTHON3], [python3], [no])
 AM_CONDITIONAL([HAVE_PYTHON3], [test $PYTHON3 != no])
-AC_CHECK_PROGS([FUZZ_CC], [clang clang-14], [no])
+AC_CHECK_PROGS([FUZZ_CC], [clang-22 clang], [no])
 AC_PATH_PROG([SCDOC], [scdoc], [no])
 AM_CONDITIONAL([HAVE_SCDOC], [test $SCDOC != no])
 

@@ -7,7 +7,6 @@
  */
 #pragma once
 #include "base/clock.h"
-#include <stdbool.h>
 
 /* Runs the main thread's work. The process exits with 0 when that returns. */
 void lockstep_main(void (*body)(void));

@@ -209,7 +209,7 @@ dial_complete(struct peer_dial *dial)
 }
 
 /* The linker's --wrap puts this in place of peer_dial_start(). */
-__typeof__(peer_dial_start) __wrap_peer_dial_start; /* NOLINT: the linker chooses the name */
+typeof(peer_dial_start) __wrap_peer_dial_start; /* NOLINT: the linker chooses the name */
 
 enum link_error
 __wrap_peer_dial_start(struct peer_dial *c, struct loop *loop, const struct addr *addr, /* NOLINT */

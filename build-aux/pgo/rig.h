@@ -6,7 +6,6 @@
  */
 #pragma once
 #include "base/clock.h"
-#include <stdbool.h>
 
 #define RIG_NODES 3
 

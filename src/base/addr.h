@@ -4,7 +4,6 @@
  * It needs no socket header; net/sockaddr.h converts. Any thread. Tested in t/unit/base/addr.c.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define ADDR_TEXT_MAX       56  /* bytes that the print functions need, with the NUL */

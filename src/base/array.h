@@ -5,7 +5,6 @@
  * Tested in t/unit/base/array.c.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
  * cert_chain.h - describes the certificates that a TLS setting depends on.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define CERT_CHAIN_MAX 10u

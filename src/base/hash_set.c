@@ -1,6 +1,5 @@
 #include "base/hash_set.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 
 #define SLOTS_MIN 8u

@@ -5,7 +5,6 @@
  * it. A hash takes 11 to 22 bytes. One thread. Tested in t/unit/base/hash_set.c.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -60,7 +60,7 @@ lines_trim(struct slice text)
     while (lines_blank_len(text) > 0) {
         text = slice_from(text, lines_blank_len(text));
     }
-    for (size_t at = 0, blank; at<text.len; at += blank> 0 ? blank : 1) {
+    for (size_t at = 0, blank; at < text.len; at += blank > 0 ? blank : 1) {
         blank = lines_blank_len(slice_from(text, at));
         end = blank > 0 ? end : at + 1;
     }

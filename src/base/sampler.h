@@ -7,7 +7,6 @@
  */
 #pragma once
 #include "base/clock.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SAMPLER_EVERY_MAX 256u

@@ -14,7 +14,6 @@
  */
 #pragma once
 #include "base/clock.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SLOW_JUDGE_SAMPLES 16u

@@ -8,7 +8,7 @@
 #define NEWS_WAIT   2  /* gossip may lag behind the ring */
 #define CIRCLE_WAIT 10 /* then the nodes that still hide are waiting for each other */
 
-_Static_assert(GATHER_WAIT + MERGE_WAIT + NEWS_WAIT < START_SECONDS, "status names that time");
+static_assert(GATHER_WAIT + MERGE_WAIT + NEWS_WAIT < START_SECONDS, "status names that time");
 
 static bool
 is_offering(const struct start_member *m)

@@ -19,8 +19,6 @@
 #include "base/clock.h"
 #include "types/pools.h"
 
-#include <stdbool.h>
-
 #define START_LEVELS   (WRITE_LEVEL_QUORUM + 1)
 #define START_HIDES    (30 * USEC_PER_SEC) /* for absent nodes: machines do not start all at once */
 #define START_SECONDS  7                   /* until it serves, if no other node does */

@@ -11,7 +11,6 @@
  * t/cluster/renewed_keys.py and t/scenarios/renewed_keys_faults.py.
  */
 #pragma once
-#include <stdbool.h>
 
 struct renewal;
 struct settings;

@@ -13,7 +13,6 @@
 #pragma once
 #include "base/buf.h"
 #include "base/slice.h"
-#include <stdbool.h>
 #include <sys/uio.h>
 
 #define BLOCK_COMPRESS_MAX (2u << 20) /* bytes of entries; longer blocks stay uncompressed */

@@ -85,7 +85,7 @@ flash_file_write(const struct flash_file *f, const char *bytes, size_t len, uint
 static int
 headers_write(const struct flash_file *f)
 {
-    _Alignas(FLASH_ALIGN) char bytes[FLASH_ALIGN];
+    alignas(FLASH_ALIGN) char bytes[FLASH_ALIGN];
     struct flash_header h = f->header;
     int error = 0;
 
@@ -109,7 +109,7 @@ file_bytes(const struct flash_layout *l, unsigned i)
 static const char *
 header_take(struct flash_file *f, unsigned i)
 {
-    _Alignas(FLASH_ALIGN) char bytes[FLASH_ALIGN];
+    alignas(FLASH_ALIGN) char bytes[FLASH_ALIGN];
     struct flash_header h;
 
     if (bytes_read(f->fd[i], bytes, sizeof bytes, 0) != 0) {
@@ -365,7 +365,7 @@ start_is_cached(int fd)
 static bool
 read_is_direct(int fd, uint32_t align)
 {
-    _Alignas(FLASH_ALIGN) char room[FLASH_ALIGN];
+    alignas(FLASH_ALIGN) char room[FLASH_ALIGN];
     uint32_t at = align % FLASH_ALIGN;
     struct statfs fs;
 

@@ -9,7 +9,6 @@
  */
 #pragma once
 #include "base/slice.h"
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Adds the steps that it has taken to *work. */

@@ -7,7 +7,6 @@
  */
 #pragma once
 #include "base/slice.h"
-#include <stdbool.h>
 
 /* A value that the reply lacks is empty. */
 struct listed_member {

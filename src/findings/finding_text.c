@@ -5,11 +5,8 @@
 #include <stddef.h>
 #include <stdio.h>
 
-#define NODES_MAX 1000000U
-#define FIELD(name)                                                                                \
-    {                                                                                              \
-#name, offsetof(struct finding, name), sizeof((struct finding *)0)->name                   \
-    }
+#define NODES_MAX   1000000U
+#define FIELD(name) { #name, offsetof(struct finding, name), sizeof((struct finding *)0)->name }
 
 /* The texts among the rows.  An empty one is left out. */
 static const struct {

@@ -8,8 +8,6 @@
 #include "base/clock.h"
 #include "base/slice.h"
 
-#include <stdbool.h>
-
 struct membership;
 
 /* Zeroed: the node has no such file. */

@@ -5,7 +5,6 @@
  */
 #pragma once
 #include "base/addr.h"
-#include <stdbool.h>
 #include <sys/socket.h>
 
 /* False if it is neither IPv4 nor IPv6. */

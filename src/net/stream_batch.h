@@ -17,7 +17,6 @@
  */
 #pragma once
 #include "net/loop.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 #include <sys/uio.h>

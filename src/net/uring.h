@@ -8,7 +8,6 @@
  * A ring is used by one thread at a time. Tested in t/unit/net/uring.c.
  */
 #pragma once
-#include <stdbool.h>
 #include <sys/socket.h>
 #include <sys/types.h>
 

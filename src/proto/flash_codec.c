@@ -12,7 +12,7 @@
 #define RECORD_BYTES  96u /* of a region for each of its bits, at least */
 #define MEMORY_BYTES  16u /* of the memory limit for each bit of the map */
 
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "structs are stored as they are");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "structs are stored as they are");
 
 /* -- files ------------------------------------------------------------------------------------- */
 
@@ -121,7 +121,7 @@ struct stored_header {
     struct flash_header header;
     uint64_t sum;
 };
-_Static_assert(sizeof(struct stored_header) == 176, "format 1 has no padding");
+static_assert(sizeof(struct stored_header) == 176, "format 1 has no padding");
 
 void
 flash_header_write(const struct flash_header *h, char out[FLASH_ALIGN])
@@ -168,7 +168,7 @@ struct stored_head {
     uint32_t kind, directory_bytes, value_bytes, first;
     uint64_t zero;
 };
-_Static_assert(sizeof(struct stored_head) == FLASH_BLOCK_HEAD, "a head has no padding");
+static_assert(sizeof(struct stored_head) == FLASH_BLOCK_HEAD, "a head has no padding");
 
 static uint64_t
 directory_sum(const struct flash_block_head *h, struct flash_block_site site, const char *directory)

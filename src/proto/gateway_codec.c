@@ -1,8 +1,8 @@
 #include "proto/gateway_codec.h"
 #include "proto/gossip_bytes.h"
 
-_Static_assert(sizeof(struct gateway_report) <= GATEWAY_CODEC_MAX,
-               "a text's length takes the place of its NUL");
+static_assert(sizeof(struct gateway_report) <= GATEWAY_CODEC_MAX,
+              "a text's length takes the place of its NUL");
 
 size_t
 gateway_codec_write(const struct gateway_report *r, char out[GATEWAY_CODEC_MAX])

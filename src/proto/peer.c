@@ -65,7 +65,8 @@ take_bytes(struct take *t, size_t n)
 
 /* -- hello ------------------------------------------------------------------------------------- */
 
-static const char hello_magic[8] = "MAGPIE\0\1"; /* the last byte is the format version */
+/* The last byte is the format version. */
+static constexpr char hello_magic[] = { 'M', 'A', 'G', 'P', 'I', 'E', 0, 1 };
 
 void
 peer_write_hello(const struct peer_hello *h, char out[PEER_HELLO])

@@ -100,9 +100,8 @@ peer_control_read_pull(const struct peer_frame *f)
 struct peer_frame
 peer_control_write_lookup(const struct peer_lookup *m)
 {
-    static const uint8_t flags[] = {
-        [PEER_LOOKUP_KEPT] = PEER_EACH, [PEER_LOOKUP_GONE] = PEER_GONE
-    };
+    static const uint8_t flags[] = { [PEER_LOOKUP_KEPT] = PEER_EACH,
+                                     [PEER_LOOKUP_GONE] = PEER_GONE };
     bool is_hot = m->kind == PEER_LOOKUP_HOT;
 
     return (struct peer_frame){ .type = is_hot ? PEER_HOT : PEER_LOOKUP,

@@ -13,7 +13,7 @@
 #define BIT_ITEM   64u
 #define TTL_MS_MAX ((int64_t)UINT32_MAX * 1000)
 
-_Static_assert(offsetof(struct peer_item, state) + 1 == PEER_ITEM, "it travels as it is");
+static_assert(offsetof(struct peer_item, state) + 1 == PEER_ITEM, "it travels as it is");
 
 void
 peer_write_entry(const struct peer_entry *e, char *out)

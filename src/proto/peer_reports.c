@@ -29,7 +29,7 @@ peer_read_hits(struct slice body, struct hit_report *ret)
 void
 peer_write_sizes(const struct size_report *r, char out[PEER_SIZES])
 {
-    _Static_assert(4 + sizeof r->ratio == PEER_SIZES, "the format is fixed");
+    static_assert(4 + sizeof r->ratio == PEER_SIZES, "the format is fixed");
     memcpy(out, &r->rate, 4);
     memcpy(out + 4, r->ratio, sizeof r->ratio);
 }
@@ -56,7 +56,7 @@ peer_read_sizes(struct slice body, struct size_report *ret)
 void
 peer_write_totals(const struct cache_totals *t, char out[PEER_TOTALS])
 {
-    _Static_assert(sizeof t->of == PEER_TOTALS, "the format is fixed");
+    static_assert(sizeof t->of == PEER_TOTALS, "the format is fixed");
     memcpy(out, t->of, PEER_TOTALS);
 }
 

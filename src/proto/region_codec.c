@@ -15,10 +15,10 @@
 #define RECORD_NUMBERS 7u
 #define REPORT_NUMBERS (REGION_CODEC_REPORT - 2) /* bytes; the flags and `unsent` follow */
 
-_Static_assert(offsetof(struct region_report, is_quiet) == REPORT_NUMBERS,
-               "a report begins with its numbers, which travel as they are in memory");
-_Static_assert(offsetof(struct region_report_tail, waiting) + 2 == REGION_CODEC_TAIL,
-               "so does its tail");
+static_assert(offsetof(struct region_report, is_quiet) == REPORT_NUMBERS,
+              "a report begins with its numbers, which travel as they are in memory");
+static_assert(offsetof(struct region_report_tail, waiting) + 2 == REGION_CODEC_TAIL,
+              "so does its tail");
 
 static char *
 flag_emit(char *p, char letter, uint64_t value)

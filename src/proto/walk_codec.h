@@ -32,7 +32,6 @@
 #include "base/slice.h"
 #include "types/key_fate.h"
 #include "types/limits.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 #define WALK_CODEC_STEP_MAX    (30u + PATTERN_MAX) /* bytes */

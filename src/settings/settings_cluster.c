@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-_Static_assert(SETTINGS_TEXT_MAX == CLUSTER_CONFIG_TEXT_MAX + 1, "write_levels fits both");
+static_assert(SETTINGS_TEXT_MAX == CLUSTER_CONFIG_TEXT_MAX + 1, "write_levels fits both");
 
 static const enum setting_id ids[CLUSTER_SETTINGS] = {
     [CLUSTER_SET_REPLICAS] = SETTING_replicas,

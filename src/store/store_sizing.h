@@ -8,7 +8,6 @@
 #pragma once
 #include "base/clock.h"
 #include "types/size_report.h"
-#include <stdbool.h>
 
 struct store;
 struct store_txn;

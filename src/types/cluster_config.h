@@ -7,7 +7,6 @@
  */
 #pragma once
 #include "base/slice.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 #define CLUSTER_CONFIG_TEXT_MAX 1023u  /* bytes of write_levels */

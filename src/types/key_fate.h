@@ -4,7 +4,6 @@
  * store/store_explain.h produces it, and proto/walk_codec.h carries it between nodes.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The numbers are part of the cluster protocol, and fit four bits. */

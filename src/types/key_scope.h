@@ -13,7 +13,6 @@
 #pragma once
 #include "base/hash.h"
 #include "base/slice.h"
-#include <stdbool.h>
 
 #define KEY_SCOPE_ENTRIES  1280u /* the prefixes of pools_file and of write_levels, and one more */
 #define KEY_SCOPE_INCLUDES UINT64_C(1)

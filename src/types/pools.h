@@ -10,7 +10,6 @@
 #include "base/clock.h"
 #include "base/prefix_map.h"
 #include "base/slice.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 #define POOLS_MAX          256U  /* in a file, beside default */

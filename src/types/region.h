@@ -6,7 +6,6 @@
  * Arrays have the own region first, and then the others in the order of their names.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define REGIONS_MAX     8u  /* with the own one */

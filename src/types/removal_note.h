@@ -5,7 +5,6 @@
  * carry them in the encoding of proto/block.h.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A KEY with one of these hashes saves a member of struct store_region_marks. */

@@ -10,7 +10,6 @@
  *   W-TinyLFU   Einziger et al., 2017: a window of 1 % before a segmented LRU; exact counters
  *   GDSF        Cherkasova, 1998: evicts the lowest frequency per byte, with aging
  */
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -192,7 +191,7 @@ gdsf(struct cache *c, uint32_t key)
 static void (*const policies[])(struct cache *, uint32_t) = { lru, s3_fifo, w_tinylfu, gdsf };
 #define POLICIES (sizeof policies / sizeof policies[0])
 
-static _Noreturn void
+[[noreturn]] static void
 fail(const char *why)
 {
     fprintf(stderr, "policies: %s\n", why);

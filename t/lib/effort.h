@@ -5,7 +5,6 @@
  * test runs many. A clock never decides, so each machine tests the same cases.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdlib.h>
 
 /* Marks a unit test that needs over half a second, which t/unit/run starts only with LONG_RUN.

@@ -34,7 +34,7 @@ struct flash_rig {
     struct flash_io *held;  /* reads at the device */
     struct flash_rig_key {
         uint32_t generation, len; /* len 0: it is deleted */
-    } * key;
+    } *key;
 };
 
 /* Starts a node with a new file; options are as for drive_node_init(). */

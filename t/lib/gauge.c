@@ -20,7 +20,7 @@
 
 static struct turns {
     _Atomic uint64_t count, over_a_msec, longest_nsec;
-} * turns;
+} *turns;
 
 __attribute__((constructor)) static void
 turns_map(void)
@@ -48,8 +48,8 @@ cpu_nsec(void)
 int
 epoll_wait(int epfd, struct epoll_event *events, int maxevents, int timeout)
 {
-    static _Thread_local uint64_t began;
-    static _Thread_local char name[16];
+    static thread_local uint64_t began;
+    static thread_local char name[16];
 
     if (name[0] == '\0') {
         (void)prctl(PR_GET_NAME, name);

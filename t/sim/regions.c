@@ -36,7 +36,7 @@ struct options {
 /* In shared memory. */
 static struct totals {
     uint64_t seeds, passed, reads, judged, exact;
-} * sum;
+} *sum;
 
 static void
 seed_run(uint64_t seed, bool traces)

@@ -5,7 +5,6 @@
  */
 #pragma once
 #include "base/slice.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 #define COPIES_TEXT_MAX 128 /* bytes of a phrase, with its NUL */

@@ -6,7 +6,6 @@
 #pragma once
 #include "base/json.h"
 #include "base/slice.h"
-#include <stdbool.h>
 #include <stdio.h>
 
 /* Prints the lines of `magpiectl status`. */

@@ -6,7 +6,6 @@
 #pragma once
 #include "base/err.h"
 #include <limits.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 /* Zeroed: closed. */

@@ -3,7 +3,6 @@
 #include "ctl/setup/secrets.h"
 #include <signal.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>

@@ -6,7 +6,6 @@
  */
 #pragma once
 #include "base/slice.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 bool client_batch_may_rx(void *arg);

@@ -7,7 +7,6 @@
  * All calls: the worker's thread. Tested in t/system/abuse.py.
  */
 #pragma once
-#include <stdbool.h>
 
 #define CLIENT_MEMORY_STALL_MAX 2 /* seconds */
 

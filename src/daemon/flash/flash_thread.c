@@ -20,7 +20,7 @@
 #define HELPERS    8u /* that share the work on one block, at most */
 #define MIB(bytes) ((unsigned long long)(bytes) >> 20)
 
-_Static_assert(SETTINGS_FLASH_FILES_MAX == FLASH_FILES_MAX, "a header describes all files");
+static_assert(SETTINGS_FLASH_FILES_MAX == FLASH_FILES_MAX, "a header describes all files");
 
 enum phase { PHASE_LOADS, PHASE_LOAD_FAILED, PHASE_LOADED, PHASE_SERVES };
 

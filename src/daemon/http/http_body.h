@@ -9,7 +9,6 @@
 #pragma once
 #include "admin/admin.h"
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 #define HTTP_BODY_DROPPED_MAX (64u << 20) /* bytes of a refused body that are still read */

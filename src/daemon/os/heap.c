@@ -4,7 +4,6 @@
 
 #include <malloc.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #if !defined(HAVE_MALLOC_TRIM) || !defined(M_MMAP_THRESHOLD) /* not glibc */
 #define mallopt(option, value) 0

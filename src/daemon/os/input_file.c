@@ -26,7 +26,7 @@ struct access {
     struct access *next; /* that hangs */
 };
 
-static _Thread_local bool limits_waits;
+static thread_local bool limits_waits;
 /* Protects the list, and has_ended and hangs of each access. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct access *hanging;

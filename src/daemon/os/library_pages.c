@@ -2,7 +2,6 @@
 #include "daemon/os/library_pages.h"
 
 #include <link.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 #include <sys/mman.h>

@@ -12,7 +12,6 @@
 #include "types/crash_times.h"
 
 #include <limits.h>
-#include <stdbool.h>
 
 struct settings;
 

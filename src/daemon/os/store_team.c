@@ -67,7 +67,7 @@ store_team_start(const struct store_team_config *config)
 {
     unsigned count = config->count < STORE_HELPERS_MAX ? config->count : STORE_HELPERS_MAX;
     size_t bytes = sizeof(struct store_team) + count * sizeof(struct helper);
-    struct store_team *t = count > 0 ? aligned_alloc(_Alignof(struct store_team), bytes) : NULL;
+    struct store_team *t = count > 0 ? aligned_alloc(alignof(struct store_team), bytes) : NULL;
 
     if (t == NULL) {
         return NULL;

@@ -62,8 +62,8 @@ member_summarize(const struct membership *c, node_id id, uint64_t run)
     struct swim_member m = { .info = NULL };
     bool is_known = swim_member_find(c->swim, id, &m);
     struct start_member ret = {
-        .is_live = is_known && m.state<MEMBER_DEAD, .is_replaced = ring_entries_count(c->ops)> 0 &&
-                   (!op || op->state == RING_REPLACED),
+        .is_live = is_known && m.state < MEMBER_DEAD,
+        .is_replaced = ring_entries_count(c->ops) > 0 && (!op || op->state == RING_REPLACED),
         .has_run_on = is_known && m.info->nonce == run,
     };
 

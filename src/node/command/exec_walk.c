@@ -81,7 +81,7 @@ count_by_listing(struct key_walk *walk)
 {
     size_t len = walk->text_len;
 
-    _Static_assert(2 * KEY_MAX < PATTERN_MAX, "each byte is escaped");
+    static_assert(2 * KEY_MAX < PATTERN_MAX, "each byte is escaped");
     for (size_t i = len; i-- > 0;) {
         walk->text[2 * i + 1] = walk->text[i];
         walk->text[2 * i] = '\\';

@@ -10,7 +10,7 @@
 #define DELAY_GRAIN (5 * USEC_PER_SEC)    /* a delay hides shorter ones that follow so soon */
 #define COUNT_EVERY (200 * USEC_PER_MSEC) /* at most; a gateway may ping all nodes at once */
 
-_Static_assert(APP_BUCKETS == LATENCY_BOUNDS + 1, "a bucket for each bound, and the rest");
+static_assert(APP_BUCKETS == LATENCY_BOUNDS + 1, "a bucket for each bound, and the rest");
 
 struct app_stats {
     struct app_counts reported; /* a gateway's total at its last report */

@@ -11,7 +11,6 @@
  */
 #pragma once
 #include "node/core/blocked_reason.h"
-#include <stdbool.h>
 
 struct worker;
 

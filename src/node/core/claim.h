@@ -10,7 +10,6 @@
 #pragma once
 #include "base/clock.h"
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* From the low end, a claim has 16 bits that the table may use, these flags, and its deadline. */

@@ -2,7 +2,6 @@
  * deferred_reason.h - lists why a reply can be deferred, and defines the state behind deferred.h.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 /* What a reply waits for, and which function ends the wait. Each reason is one bit. */

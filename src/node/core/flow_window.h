@@ -14,7 +14,6 @@
  */
 #pragma once
 #include "base/clock.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 #define FLOW_WINDOW_MIN     (32u << 10) /* bytes */

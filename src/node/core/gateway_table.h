@@ -9,7 +9,6 @@
 #include "types/app_report.h"
 #include "types/client_addr.h"
 #include "types/gateway_report.h"
-#include <stdbool.h>
 #include <stddef.h>
 
 #define GATEWAY_TABLE_SILENT (15 * USEC_PER_SEC) /* an older report is out of date */

@@ -8,7 +8,7 @@
 struct near_table {
     _Atomic usec_t locked_at;
     _Atomic uint8_t hits[NEAR_TABLE_ALL];
-    _Alignas(16) struct {
+    alignas(16) struct {
         _Atomic uint64_t writes; /* only rises */
         claim_cell claim;
     } stripe[NEAR_TABLE_ALL + 1];

@@ -3,7 +3,7 @@
 
 #define SHOWN_FOR (3600 * USEC_PER_SEC)
 
-_Static_assert(STORE_REGION_FACTS - STORE_REGION_NOTICE == REGION_NOTICES, "each has a fact");
+static_assert(STORE_REGION_FACTS - STORE_REGION_NOTICE == REGION_NOTICES, "each has a fact");
 
 usec_t
 region_notices_left(uint64_t version, uint64_t clock)

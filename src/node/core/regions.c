@@ -16,7 +16,7 @@
 struct regions *
 regions_new(void)
 {
-    struct regions *r = aligned_alloc(_Alignof(struct regions), sizeof *r);
+    struct regions *r = aligned_alloc(alignof(struct regions), sizeof *r);
 
     return r != NULL ? memset(r, 0, sizeof *r) : NULL;
 }

@@ -18,7 +18,7 @@
 struct store_record;
 
 struct regions_inbox {
-    _Alignas(64) struct spin lock;
+    alignas(64) struct spin lock;
     struct region_queue queue;
     unsigned lost; /* 1 << enum pool_regions, for the pools of changes that are not in the queue */
 };

@@ -42,7 +42,7 @@ struct flash_buffer {
     bool is_intact;
     struct item *pinned; /* of flash_read_pin(), or NULL */
 };
-_Static_assert(sizeof(struct flash_buffer) + STORE_LOOSE_HEAD <= HEADROOM, "both fit");
+static_assert(sizeof(struct flash_buffer) + STORE_LOOSE_HEAD <= HEADROOM, "both fit");
 
 bool
 flash_reader_init(struct worker *w)

@@ -27,9 +27,9 @@ struct flash_reply {
     uint16_t head_len, tail_len, miss_len;
     char text[]; /* those three, and with has_about a struct peer_entry */
 };
-_Static_assert(sizeof(struct flash_reply) + KEY_MAX + 80 + sizeof(struct peer_entry) <=
-                   DEFERRED_POOLED_BYTES,
-               "the reply to a get needs no allocation");
+static_assert(sizeof(struct flash_reply) + KEY_MAX + 80 + sizeof(struct peer_entry) <=
+                  DEFERRED_POOLED_BYTES,
+              "the reply to a get needs no allocation");
 
 /* A touch has been counted by its command, and the reads of a backup are not. */
 static struct count

@@ -18,7 +18,6 @@
 #include "base/clock.h"
 #include "base/slice.h"
 #include "types/cluster.h"
-#include <stdbool.h>
 
 struct command;
 struct peer_frame;

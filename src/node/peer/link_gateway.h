@@ -17,7 +17,6 @@
 #pragma once
 #include "base/clock.h"
 #include "base/slice.h"
-#include <stdbool.h>
 
 #define LINK_GATEWAY_WATCHES 3u
 #define LINK_GATEWAY_REPORT  (10 * USEC_PER_SEC)

@@ -14,7 +14,6 @@
 #include "base/slice.h"
 #include "types/hit_report.h"
 #include "types/size_report.h"
-#include <stdbool.h>
 
 struct link;
 struct link_stats_row;

@@ -22,7 +22,6 @@
 #pragma once
 #include "base/clock.h"
 #include "types/cluster.h"
-#include <stdbool.h>
 
 #define LINK_ROUTE_RELAYS     3u  /* tried in one dial */
 #define LINK_ROUTE_SERIES     5u  /* answered probes that the next one follows quickly */

@@ -25,8 +25,6 @@
 #pragma once
 #include "base/clock.h"
 
-#include <stdbool.h>
-
 struct link;
 struct peers;
 

@@ -38,7 +38,7 @@ struct region_agent {
 struct region_agent *
 region_agent_new(struct node *n)
 {
-    struct region_agent *a = aligned_alloc(_Alignof(struct region_agent), sizeof *a);
+    struct region_agent *a = aligned_alloc(alignof(struct region_agent), sizeof *a);
 
     if (a == NULL) {
         return NULL;

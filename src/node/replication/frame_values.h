@@ -4,7 +4,6 @@
  * They stay until the frame is acknowledged or times out. All calls: the worker's thread.
  */
 #pragma once
-#include <stdbool.h>
 
 struct item;
 struct link;

@@ -30,7 +30,7 @@ struct session {
     bool only_writes; /* session_note_stall(), until the next byte is sent */
     bool has_claim;   /* buffer_budget_claim() */
 };
-_Static_assert(sizeof(struct session) <= 360, "an idle connection is small");
+static_assert(sizeof(struct session) <= 360, "an idle connection is small");
 
 /* Updates the gauges and the buffer budget, and asks other nodes for more of a held value. */
 void session_account(struct session *s);

@@ -1,7 +1,6 @@
 #include "node/stats/size_sum.h"
 
 #include <math.h>
-#include <stdbool.h>
 
 #define UNKNOWN_MAX 0.02 /* of the reads */
 

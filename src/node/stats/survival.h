@@ -17,7 +17,6 @@
 #include "cluster/view.h"
 #include "node/core/node.h"
 #include "types/hit_report.h"
-#include <stdbool.h>
 
 /* What this node knows of one member's hits. */
 struct survival_member {

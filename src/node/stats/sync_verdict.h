@@ -17,7 +17,6 @@
 #include "node/core/node.h"
 #include "proto/peer_control.h"
 #include "types/sync_fault.h"
-#include <stdbool.h>
 
 /* What this node knows of one member. Only live members have faults. */
 struct sync_member {

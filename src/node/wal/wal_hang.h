@@ -9,7 +9,6 @@
 #pragma once
 #include "base/clock.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Of one call. The links from other nodes wait for the disk too, and must answer again before those

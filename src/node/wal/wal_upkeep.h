@@ -6,8 +6,6 @@
 #pragma once
 #include "base/clock.h"
 
-#include <stdbool.h>
-
 struct node;
 struct worker;
 

@@ -18,7 +18,7 @@ static_assert(STORE_FLASH_VALUE_MIN > SHORT_VALUE_MAX, "a SHORT item never becom
 bool
 store_flash_attach(struct store *s, struct live_map *map, uint32_t value_min)
 {
-    struct store_flash *f = aligned_alloc(_Alignof(struct store_flash), sizeof *f);
+    struct store_flash *f = aligned_alloc(alignof(struct store_flash), sizeof *f);
 
     assert(s->flash == NULL && value_min >= STORE_FLASH_VALUE_MIN);
     if (f == NULL) {

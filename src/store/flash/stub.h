@@ -28,7 +28,7 @@ struct store_flash {
     _Atomic uint32_t *offered;   /* spill.c: a set of hashes */
     _Atomic unsigned ctx_count;  /* that have made a claim */
     struct {
-        _Alignas(64) _Atomic uint64_t hash;
+        alignas(64) _Atomic uint64_t hash;
     } claimed[STORE_CTX_MAX];
 };
 

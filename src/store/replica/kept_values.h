@@ -20,7 +20,6 @@
 #pragma once
 #include "base/slice.h"
 #include "base/spin.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -38,8 +37,8 @@ struct kept_values {
     struct spin lock;     /* for writes to the ring, head and used */
     size_t used;          /* bytes of the ring that have been written */
     /* Position of the next copy: a lap and an offset. The lap behind it is valid. */
-    _Alignas(64) _Atomic uint64_t head;
-    _Alignas(64) _Atomic uint32_t clock; /* counts the bytes of all offers */
+    alignas(64) _Atomic uint64_t head;
+    alignas(64) _Atomic uint32_t clock; /* counts the bytes of all offers */
 };
 
 /* Describes a copy. */

@@ -28,7 +28,6 @@
 #include "types/removal_note.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define PREFIX_SHARD_BITS    6
@@ -79,7 +78,7 @@ struct prefix_rules {
     store_counts_fn *counts;  /* NULL: all keys do */
     void *counts_arg;
     struct prefix_scopes scopes;
-    _Alignas(64) struct prefix_sweep sweep;
+    alignas(64) struct prefix_sweep sweep;
 };
 
 /* Takes the note of a rule or a scope. Returns false if it is malformed, or no news. Any thread. */

@@ -28,7 +28,6 @@
 #include "types/removal_note.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

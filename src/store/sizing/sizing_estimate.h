@@ -13,7 +13,6 @@
 #pragma once
 #include "base/clock.h"
 #include "types/size_report.h"
-#include <stdbool.h>
 
 /* Zeroed, it knows nothing. */
 struct sizing_estimate {

@@ -14,7 +14,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SIZING_FEED_WORDS  8192u /* of the filter */

@@ -4,6 +4,6 @@ set -eu
 # shellcheck source=t/lint/new_files.sh
 . "${top_srcdir:-.}/t/lint/new_files.sh"
 # Other versions break some lines differently.
-require clang-format-14 'apt-get install clang-format-14'
+require clang-format-22 'apt-get install clang-format-22'
 [ $# -gt 0 ] || set -- --dry-run -Werror
-new_files '\.[ch]$' | run_on_files clang-format-14 "$@"
+new_files '\.[ch]$' | run_on_files clang-format-22 "$@"

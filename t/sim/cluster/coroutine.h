@@ -4,7 +4,6 @@
  * Only one side runs at a time, so a seed still determines the whole run.
  */
 #pragma once
-#include <stdbool.h>
 
 struct coroutine;
 

@@ -48,8 +48,7 @@ state_of(const struct ring_entry *op)
     return op && op->kind == RING_ENTRY_MEMBER ? of[op->state] : NONE;
 }
 
-__typeof__(membership_votes_request) __real_membership_votes_request,
-    __wrap_membership_votes_request;
+typeof(membership_votes_request) __real_membership_votes_request, __wrap_membership_votes_request;
 
 void
 __wrap_membership_votes_request(struct membership *c, const struct ring_entry *op, usec_t now)

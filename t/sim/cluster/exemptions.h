@@ -4,7 +4,6 @@
  * A batch prints the counts. Delete an exemption that a long batch does not need.
  */
 #pragma once
-#include <stdbool.h>
 
 enum exemption {
 #define EXEMPTION(id, limit, text) EXEMPT_##id,

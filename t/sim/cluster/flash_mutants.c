@@ -23,7 +23,7 @@ tardy_on_timer(void *arg)
     }
 }
 
-__typeof__(stub_count) __real_stub_count, __wrap_stub_count;
+typeof(stub_count) __real_stub_count, __wrap_stub_count;
 
 /* Another thread can run a few microseconds after the unlock, and so can a kill. */
 void
@@ -49,7 +49,7 @@ __wrap_stub_count(struct store_ctx *c, const struct item *it, int sign)
     }
 }
 
-__typeof__(flash_regions_append) __real_flash_regions_append, __wrap_flash_regions_append;
+typeof(flash_regions_append) __real_flash_regions_append, __wrap_flash_regions_append;
 
 bool
 __wrap_flash_regions_append(struct flash_regions *g, struct slice block, uint32_t values)

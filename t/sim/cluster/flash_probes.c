@@ -83,7 +83,7 @@ run_flash_start(struct run *r)
     }
 }
 
-__typeof__(store_room) __real_store_room, __wrap_store_room;
+typeof(store_room) __real_store_room, __wrap_store_room;
 
 enum store_room
 __wrap_store_room(struct store *s, size_t bytes)
@@ -109,7 +109,7 @@ press_offer(void *arg, const struct store_record *r)
     }
 }
 
-__typeof__(store_spill) __real_store_spill, __wrap_store_spill;
+typeof(store_spill) __real_store_spill, __wrap_store_spill;
 
 bool
 __wrap_store_spill(struct store_ctx *c, const struct store_spill *spill)
@@ -183,7 +183,7 @@ flash_probe_removed(struct store_ctx *c, const struct item *it)
     key_probe_evicted(c, key, item_load_version(it));
 }
 
-__typeof__(store_note_lost) __real_store_note_lost, __wrap_store_note_lost;
+typeof(store_note_lost) __real_store_note_lost, __wrap_store_note_lost;
 
 void
 __wrap_store_note_lost(struct store_ctx *c, const struct store_record *record)

@@ -5,7 +5,6 @@
  * has settled. A miss ratio is exact: it adds up the shares of the keys that their primary lacks.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Runs each case with so many seeds, and prints its figures. Exits if one is beyond its limit. */

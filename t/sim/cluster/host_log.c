@@ -297,12 +297,12 @@ host_log_end(struct host *h, enum host_end how, struct slice clean_stop)
 
 /* -- the replaced functions -------------------------------------------------------------------- */
 
-__typeof__(vfs_open) __wrap_vfs_open;
-__typeof__(vfs_close) __wrap_vfs_close;
-__typeof__(vfs_identify) __wrap_vfs_identify;
-__typeof__(file_place_init) __wrap_file_place_init;
-__typeof__(systemd_notify) __wrap_systemd_notify;
-__typeof__(worker_threads_wake) __wrap_worker_threads_wake;
+typeof(vfs_open) __wrap_vfs_open;
+typeof(vfs_close) __wrap_vfs_close;
+typeof(vfs_identify) __wrap_vfs_identify;
+typeof(file_place_init) __wrap_file_place_init;
+typeof(systemd_notify) __wrap_systemd_notify;
+typeof(worker_threads_wake) __wrap_worker_threads_wake;
 
 err_t
 __wrap_vfs_open(const char *path, bool make, struct vfs **ret, struct err_detail *d)

@@ -151,10 +151,10 @@ host_memfile_free(struct host *h)
 
 /* -- the replaced functions -------------------------------------------------------------------- */
 
-__typeof__(vm_reserve_file) __wrap_vm_reserve_file;
-__typeof__(vm_take_file) __wrap_vm_take_file;
-__typeof__(vm_discard_file) __wrap_vm_discard_file;
-__typeof__(vm_empty_file) __wrap_vm_empty_file;
+typeof(vm_reserve_file) __wrap_vm_reserve_file;
+typeof(vm_take_file) __wrap_vm_take_file;
+typeof(vm_discard_file) __wrap_vm_discard_file;
+typeof(vm_empty_file) __wrap_vm_empty_file;
 
 static struct host_memfile *
 file_find(int id)

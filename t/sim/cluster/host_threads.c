@@ -197,19 +197,19 @@ host_threads_host(void)
 
 /* -- the replaced functions -------------------------------------------------------------------- */
 
-__typeof__(pthread_create) __wrap_pthread_create;
-__typeof__(pthread_join) __wrap_pthread_join;
-__typeof__(pthread_mutex_lock) __wrap_pthread_mutex_lock;
-__typeof__(pthread_cond_wait) __wrap_pthread_cond_wait;
-__typeof__(pthread_cond_signal) __wrap_pthread_cond_signal, __wrap_pthread_cond_broadcast;
-__typeof__(thread_cond_wait) __wrap_thread_cond_wait;
-__typeof__(thread_worker_sleep) __wrap_thread_worker_sleep;
-__typeof__(sem_wait) __wrap_sem_wait, __wrap_sem_post, __real_sem_post;
-__typeof__(usleep) __wrap_usleep;
+typeof(pthread_create) __wrap_pthread_create;
+typeof(pthread_join) __wrap_pthread_join;
+typeof(pthread_mutex_lock) __wrap_pthread_mutex_lock;
+typeof(pthread_cond_wait) __wrap_pthread_cond_wait;
+typeof(pthread_cond_signal) __wrap_pthread_cond_signal, __wrap_pthread_cond_broadcast;
+typeof(thread_cond_wait) __wrap_thread_cond_wait;
+typeof(thread_worker_sleep) __wrap_thread_worker_sleep;
+typeof(sem_wait) __wrap_sem_wait, __wrap_sem_post, __real_sem_post;
+typeof(usleep) __wrap_usleep;
 int __wrap_setpriority(int which, id_t id, int priority);
-__typeof__(sysconf) __wrap_sysconf, __real_sysconf;
-__typeof__(clock_now) __wrap_clock_now, __real_clock_now, __wrap_clock_wall, __real_clock_wall;
-__typeof__(clock_step) __wrap_clock_step, __real_clock_step;
+typeof(sysconf) __wrap_sysconf, __real_sysconf;
+typeof(clock_now) __wrap_clock_now, __real_clock_now, __wrap_clock_wall, __real_clock_wall;
+typeof(clock_step) __wrap_clock_step, __real_clock_step;
 PRINTF(1, 2) void __wrap_thread_begin(const char *fmt, ...);
 PRINTF(2, 3) void __wrap_log_line(enum log_level level, const char *fmt, ...);
 

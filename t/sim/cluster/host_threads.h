@@ -8,8 +8,6 @@
 #pragma once
 #include "base/clock.h"
 
-#include <stdbool.h>
-
 #define HOST_THREADS_FOREVER INT64_MAX
 
 struct host;

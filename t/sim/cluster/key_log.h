@@ -5,7 +5,6 @@
  */
 #pragma once
 #include "base/clock.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

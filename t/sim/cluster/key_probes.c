@@ -94,7 +94,7 @@ version_lower(void *arg, const struct store_record *record)
     *version = record->version < *version ? record->version : *version;
 }
 
-__typeof__(execute) __real_execute;
+typeof(execute) __real_execute;
 
 void
 key_probe_execute(struct exec_ctx *x, const struct command *c, struct item *item,
@@ -193,7 +193,7 @@ key_is_stored(struct slice key)
     return is_stored;
 }
 
-__typeof__(replicate_miss) __real_replicate_miss, __wrap_replicate_miss;
+typeof(replicate_miss) __real_replicate_miss, __wrap_replicate_miss;
 
 /* A write that misses on a full node may delete the key. If no node has a value of a
  * quorum key, that can only outrank a later write by a slower clock. */
@@ -239,7 +239,7 @@ key_probe_is_evicting(void)
     return is_evicting;
 }
 
-__typeof__(item_lock_remove) __real_item_lock_remove, __wrap_item_lock_remove;
+typeof(item_lock_remove) __real_item_lock_remove, __wrap_item_lock_remove;
 
 struct item *
 __wrap_item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
@@ -252,7 +252,7 @@ __wrap_item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_l
     return it;
 }
 
-__typeof__(item_lock_evict) __real_item_lock_evict, __wrap_item_lock_evict;
+typeof(item_lock_evict) __real_item_lock_evict, __wrap_item_lock_evict;
 
 void
 __wrap_item_lock_evict(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
@@ -263,7 +263,7 @@ __wrap_item_lock_evict(struct store_ctx *c, struct slab_class *k, struct item_lo
     is_evicting = false;
 }
 
-__typeof__(store_drop_record) __real_store_drop_record, __wrap_store_drop_record;
+typeof(store_drop_record) __real_store_drop_record, __wrap_store_drop_record;
 
 /* A node need not remember a record that it has handed off. */
 bool
@@ -283,7 +283,7 @@ __wrap_store_drop_record(struct store_ctx *c, const struct store_record *r,
 
 /* -- records ----------------------------------------------------------------------------------- */
 
-__typeof__(store_end_lone_life) __real_store_end_lone_life, __wrap_store_end_lone_life;
+typeof(store_end_lone_life) __real_store_end_lone_life, __wrap_store_end_lone_life;
 
 void
 __wrap_store_end_lone_life(struct store *s, bool was_member, usec_t now)
@@ -311,7 +311,7 @@ key_probe_merged(struct store_ctx *c, const struct store_record *record, enum st
     }
 }
 
-__typeof__(store_merge_lock) __real_store_merge_lock, __wrap_store_merge_lock;
+typeof(store_merge_lock) __real_store_merge_lock, __wrap_store_merge_lock;
 
 enum store_merged
 __wrap_store_merge_lock(struct store_ctx *c, struct store_record *record, struct store_txn *t)
@@ -336,7 +336,7 @@ key_of_hash(const struct run *r, uint64_t hash)
     return KEY_ALL;
 }
 
-__typeof__(tombstone_gc_judge) __real_tombstone_gc_judge, __wrap_tombstone_gc_judge;
+typeof(tombstone_gc_judge) __real_tombstone_gc_judge, __wrap_tombstone_gc_judge;
 
 enum tombstone_gc_verdict
 __wrap_tombstone_gc_judge(struct store *s, uint64_t hash, const struct store_record *record)
@@ -360,7 +360,7 @@ __wrap_tombstone_gc_judge(struct store *s, uint64_t hash, const struct store_rec
     return verdict;
 }
 
-__typeof__(invalidation_send) __real_invalidation_send, __wrap_invalidation_send;
+typeof(invalidation_send) __real_invalidation_send, __wrap_invalidation_send;
 
 /* Sees the calls of the node in between. The replica notes these versions like removals. */
 bool

@@ -8,7 +8,6 @@
 #include "base/clock.h"
 #include "base/rng.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum device_fault {

@@ -145,7 +145,7 @@ seconds_of(uint64_t version)
     return version != 0 ? (double)(store_time_of(version) - HOST_START) / 1e6 : 0;
 }
 
-__typeof__(region_marks_step) __real_region_marks_step, __wrap_region_marks_step;
+typeof(region_marks_step) __real_region_marks_step, __wrap_region_marks_step;
 
 /* Watches what decides about comparisons. */
 bool

@@ -12,8 +12,8 @@
 #define GLOBE_MACHINES 4u /* of a region; one is spare */
 #define GLOBE_LAG      (2 * USEC_PER_SEC)
 #define GLOBE_DISTANCE (50 * USEC_PER_MSEC) /* each way */
-#define SECONDS(n)     ((n)*USEC_PER_SEC)
-#define MSEC(n)        ((n)*USEC_PER_MSEC)
+#define SECONDS(n)     ((n) * USEC_PER_SEC)
+#define MSEC(n)        ((n) * USEC_PER_MSEC)
 
 enum { SITE_GATEWAY = GLOBE_MACHINES, SITE_FOREIGN, SITE_CLIENTS = SITE_FOREIGN + GLOBE_REGIONS };
 /* The port tells how a connection is logged in. */

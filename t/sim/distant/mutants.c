@@ -44,7 +44,7 @@ record_show(const struct store *s, const struct store_record *r, int end)
     }
 }
 
-__typeof__(store_merge) __real_store_merge, __wrap_store_merge;
+typeof(store_merge) __real_store_merge, __wrap_store_merge;
 
 enum store_merged
 __wrap_store_merge(struct store_ctx *c, struct store_record *r)
@@ -56,7 +56,7 @@ __wrap_store_merge(struct store_ctx *c, struct store_record *r)
     return end;
 }
 
-__typeof__(store_merge_lock) __real_store_merge_lock, __wrap_store_merge_lock;
+typeof(store_merge_lock) __real_store_merge_lock, __wrap_store_merge_lock;
 
 enum store_merged
 __wrap_store_merge_lock(struct store_ctx *c, struct store_record *r, struct store_txn *t)
@@ -68,7 +68,7 @@ __wrap_store_merge_lock(struct store_ctx *c, struct store_record *r, struct stor
     return end;
 }
 
-__typeof__(exec_region) __real_exec_region, __wrap_exec_region;
+typeof(exec_region) __real_exec_region, __wrap_exec_region;
 
 void
 __wrap_exec_region(struct exec_ctx *x, const struct command *c, struct reply *r)
@@ -84,7 +84,7 @@ __wrap_exec_region(struct exec_ctx *x, const struct command *c, struct reply *r)
 
 /* -- the stream -------------------------------------------------------------------------------- */
 
-__typeof__(regions_queue_limit) __real_regions_queue_limit, __wrap_regions_queue_limit;
+typeof(regions_queue_limit) __real_regions_queue_limit, __wrap_regions_queue_limit;
 
 size_t
 __wrap_regions_queue_limit(const struct node *n)
@@ -94,7 +94,7 @@ __wrap_regions_queue_limit(const struct node *n)
 
 static bool is_absent; /* the key of the change that is being replicated */
 
-__typeof__(replicate_delete) __real_replicate_delete, __wrap_replicate_delete;
+typeof(replicate_delete) __real_replicate_delete, __wrap_replicate_delete;
 
 void
 __wrap_replicate_delete(struct exec_ctx *x, struct store_txn *t)
@@ -104,7 +104,7 @@ __wrap_replicate_delete(struct exec_ctx *x, struct store_txn *t)
     is_absent = false;
 }
 
-__typeof__(regions_queue_change) __real_regions_queue_change, __wrap_regions_queue_change;
+typeof(regions_queue_change) __real_regions_queue_change, __wrap_regions_queue_change;
 
 bool
 __wrap_regions_queue_change(struct worker *w, const struct store_record *r, bool is_miss)
@@ -115,7 +115,7 @@ __wrap_regions_queue_change(struct worker *w, const struct store_record *r, bool
            __real_regions_queue_change(w, r, is_miss);
 }
 
-__typeof__(regions_queue_deletion) __real_regions_queue_deletion, __wrap_regions_queue_deletion;
+typeof(regions_queue_deletion) __real_regions_queue_deletion, __wrap_regions_queue_deletion;
 
 void
 __wrap_regions_queue_deletion(struct worker *w, struct slice prefix, uint64_t version,
@@ -126,7 +126,7 @@ __wrap_regions_queue_deletion(struct worker *w, struct slice prefix, uint64_t ve
     }
 }
 
-__typeof__(regions_queue) __real_regions_queue, __wrap_regions_queue;
+typeof(regions_queue) __real_regions_queue, __wrap_regions_queue;
 
 void
 __wrap_regions_queue(struct worker *w, struct region_entry e, struct slice key)
@@ -136,7 +136,7 @@ __wrap_regions_queue(struct worker *w, struct region_entry e, struct slice key)
     }
 }
 
-__typeof__(region_codec_write_command) __real_region_codec_write_command,
+typeof(region_codec_write_command) __real_region_codec_write_command,
     __wrap_region_codec_write_command;
 
 bool
@@ -156,7 +156,7 @@ __wrap_region_codec_write_command(struct buf *out, enum region_verb verb, const 
     return __real_region_codec_write_command(out, verb, &sent, as_of);
 }
 
-__typeof__(region_link_queue) __real_region_link_queue, __wrap_region_link_queue;
+typeof(region_link_queue) __real_region_link_queue, __wrap_region_link_queue;
 
 void
 __wrap_region_link_queue(struct region_link *l, const struct region_entry *e, const char *key,
@@ -187,7 +187,7 @@ pair_is_bystander(const struct region_link *l)
     return false;
 }
 
-__typeof__(region_link_list) __real_region_link_list, __wrap_region_link_list;
+typeof(region_link_list) __real_region_link_list, __wrap_region_link_list;
 
 bool
 __wrap_region_link_list(struct region_link *l, const struct region_entry *e, const char *name)
@@ -201,7 +201,7 @@ __wrap_region_link_list(struct region_link *l, const struct region_entry *e, con
            __real_region_link_list(l, e, name);
 }
 
-__typeof__(region_backlog_has_missed) __real_region_backlog_has_missed,
+typeof(region_backlog_has_missed) __real_region_backlog_has_missed,
     __wrap_region_backlog_has_missed;
 
 bool
@@ -210,7 +210,7 @@ __wrap_region_backlog_has_missed(const struct region_input *in, unsigned link)
     return mutant_current == MUTANT_ALL_PAY || __real_region_backlog_has_missed(in, link);
 }
 
-__typeof__(replicate_take_region_delete) __real_replicate_take_region_delete,
+typeof(replicate_take_region_delete) __real_replicate_take_region_delete,
     __wrap_replicate_take_region_delete;
 
 void
@@ -221,7 +221,7 @@ __wrap_replicate_take_region_delete(struct worker *w, const struct record *r)
     }
 }
 
-__typeof__(store_judge_absent) __real_store_judge_absent, __wrap_store_judge_absent;
+typeof(store_judge_absent) __real_store_judge_absent, __wrap_store_judge_absent;
 
 enum store_merged
 __wrap_store_judge_absent(struct store *s, const struct store_record *r, uint64_t flushes_from)

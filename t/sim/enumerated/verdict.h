@@ -43,9 +43,10 @@ struct situation {
 };
 
 /* Notes a breach, unless the situation excuses it. */
-void __attribute__((format(printf, 4, 5)))
-verdict_note(struct verdict *v, const struct situation *s, enum breach breach, const char *format,
-             ...);
+void __attribute__((format(printf, 4, 5))) verdict_note(struct verdict *v,
+                                                        const struct situation *s,
+                                                        enum breach breach, const char *format,
+                                                        ...);
 /* True if the node has the cluster's data directory, or has joined a node with one. */
 bool verdict_is_member(const struct situation *s);
 const char *verdict_breach_text(enum breach breach);

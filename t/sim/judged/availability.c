@@ -1,6 +1,6 @@
 #include "availability.h"
 
-#define SECONDS(n)   ((n)*USEC_PER_SEC)
+#define SECONDS(n)   ((n) * USEC_PER_SEC)
 #define SERVES       SECONDS(10) /* after a machine has come or gone, or a disk has begun to hang */
 #define ALL_WAITS    SECONDS(30) /* after a start, for an absent node that can have a newer value */
 #define REPLY_TAKES  SECONDS(3)

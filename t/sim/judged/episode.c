@@ -3,7 +3,7 @@
 #include "outage.h"
 #include "turnover.h"
 
-#define SECONDS(n)   ((n)*USEC_PER_SEC)
+#define SECONDS(n)   ((n) * USEC_PER_SEC)
 #define STEP         (100 * USEC_PER_MSEC)
 #define DEMOTION_MAX SECONDS(45)
 

@@ -4,7 +4,7 @@
 #pragma once
 #include "judge.h"
 
-#define SECONDS(n) ((n)*USEC_PER_SEC)
+#define SECONDS(n) ((n) * USEC_PER_SEC)
 #define NOTICED    SECONDS(5)  /* from then on a minority knows that it is one */
 #define DEMOTED    SECONDS(15) /* ... and a node with a slow device has handed over */
 #define STALL      (150 * USEC_PER_MSEC)

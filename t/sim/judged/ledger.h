@@ -8,7 +8,6 @@
 #pragma once
 #include "base/clock.h"
 #include "base/slice.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum level { LEVEL_ONE, LEVEL_ALL, LEVEL_QUORUM, LEVELS };

@@ -29,7 +29,7 @@ const struct mutant_row mutant_rows[MUTANTS] = {
     [MUTANT_BURYING] = { "burying", FAILURE_JOIN, 47013 },
 };
 
-__typeof__(store_set_keeper) __real_store_set_keeper, __wrap_store_set_keeper;
+typeof(store_set_keeper) __real_store_set_keeper, __wrap_store_set_keeper;
 
 void
 __wrap_store_set_keeper(struct store *s, store_keep_fn *keeps, void *arg)
@@ -37,7 +37,7 @@ __wrap_store_set_keeper(struct store *s, store_keep_fn *keeps, void *arg)
     __real_store_set_keeper(s, mutant_current == MUTANT_UNKEPT ? NULL : keeps, arg);
 }
 
-__typeof__(store_set_pools) __real_store_set_pools, __wrap_store_set_pools;
+typeof(store_set_pools) __real_store_set_pools, __wrap_store_set_pools;
 
 void
 __wrap_store_set_pools(struct store *s, const struct pools *table)
@@ -45,7 +45,7 @@ __wrap_store_set_pools(struct store *s, const struct pools *table)
     __real_store_set_pools(s, mutant_current == MUTANT_POOLLESS ? NULL : table);
 }
 
-__typeof__(store_get) __real_store_get, __wrap_store_get;
+typeof(store_get) __real_store_get, __wrap_store_get;
 
 enum store_found
 __wrap_store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options,
@@ -58,7 +58,7 @@ __wrap_store_get(struct store_ctx *c, struct slice key, uint64_t hash, int optio
     return __real_store_get(c, key, hash, options, ret);
 }
 
-__typeof__(near_table_ticket) __real_near_table_ticket, __wrap_near_table_ticket;
+typeof(near_table_ticket) __real_near_table_ticket, __wrap_near_table_ticket;
 
 uint64_t
 __wrap_near_table_ticket(const struct near_table *t, unsigned stripe)
@@ -66,7 +66,7 @@ __wrap_near_table_ticket(const struct near_table *t, unsigned stripe)
     return mutant_current == MUTANT_DEAF && world != NULL ? 1 : __real_near_table_ticket(t, stripe);
 }
 
-__typeof__(near_copy_find) __real_near_copy_find, __wrap_near_copy_find;
+typeof(near_copy_find) __real_near_copy_find, __wrap_near_copy_find;
 
 bool
 __wrap_near_copy_find(struct worker *w, const struct command *c, struct near_copy *ret)
@@ -79,8 +79,7 @@ __wrap_near_copy_find(struct worker *w, const struct command *c, struct near_cop
     return is_found;
 }
 
-__typeof__(membership_enter_on_ring) __real_membership_enter_on_ring,
-    __wrap_membership_enter_on_ring;
+typeof(membership_enter_on_ring) __real_membership_enter_on_ring, __wrap_membership_enter_on_ring;
 
 void
 __wrap_membership_enter_on_ring(struct membership *c, const struct membership_rings *heard,
@@ -91,7 +90,7 @@ __wrap_membership_enter_on_ring(struct membership *c, const struct membership_ri
     }
 }
 
-__typeof__(isolation_lacks_seeds) __real_isolation_lacks_seeds, __wrap_isolation_lacks_seeds;
+typeof(isolation_lacks_seeds) __real_isolation_lacks_seeds, __wrap_isolation_lacks_seeds;
 
 bool
 __wrap_isolation_lacks_seeds(const struct view *v)
@@ -99,7 +98,7 @@ __wrap_isolation_lacks_seeds(const struct view *v)
     return mutant_current != MUTANT_STRAY && __real_isolation_lacks_seeds(v);
 }
 
-__typeof__(wal_buffer_put_touch) __real_wal_buffer_put_touch, __wrap_wal_buffer_put_touch;
+typeof(wal_buffer_put_touch) __real_wal_buffer_put_touch, __wrap_wal_buffer_put_touch;
 
 void
 __wrap_wal_buffer_put_touch(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,

@@ -1,6 +1,6 @@
 #include "outage.h"
 
-#define SECONDS(n) ((n)*USEC_PER_SEC)
+#define SECONDS(n) ((n) * USEC_PER_SEC)
 #define STEP       (100 * USEC_PER_MSEC)
 #define SAVED      SECONDS(10) /* every data directory has all writes by then */
 #define OBSERVED   SECONDS(40) /* beyond the longest wait that is promised to end */

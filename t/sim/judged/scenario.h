@@ -10,7 +10,6 @@
 #pragma once
 #include "base/clock.h"
 #include "ledger.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SCENARIO_FAMILY       20u /* seeds in a row that share a cluster, and its filling */

@@ -52,7 +52,7 @@ release_lacks(const struct membership *c, enum membership_reason reason)
            (reason == REASON_MERGE || reason == REASON_OTHER_UNCOPIED);
 }
 
-extern __typeof__(membership_anti_entropy_request) rules_real_request; /* weak_request.c */
+extern typeof(membership_anti_entropy_request) rules_real_request; /* weak_request.c */
 
 void
 membership_anti_entropy_request(struct membership *c, enum membership_reason reason, usec_t now)
@@ -66,7 +66,7 @@ membership_anti_entropy_request(struct membership *c, enum membership_reason rea
     }
 }
 
-__typeof__(stand_in_saw_no_write) __real_stand_in_saw_no_write, __wrap_stand_in_saw_no_write;
+typeof(stand_in_saw_no_write) __real_stand_in_saw_no_write, __wrap_stand_in_saw_no_write;
 
 bool
 __wrap_stand_in_saw_no_write(const struct worker *w, node_id sender, uint32_t ring,
@@ -75,7 +75,7 @@ __wrap_stand_in_saw_no_write(const struct worker *w, node_id sender, uint32_t ri
     return __real_stand_in_saw_no_write(w, sender, ring, key, hash) && rule_applies(RULE_STAND_IN);
 }
 
-__typeof__(membership_stand_in_on_view) __real_membership_stand_in_on_view,
+typeof(membership_stand_in_on_view) __real_membership_stand_in_on_view,
     __wrap_membership_stand_in_on_view;
 
 /* The workers also read the view directly. */
@@ -88,7 +88,7 @@ __wrap_membership_stand_in_on_view(struct membership *c, struct view *v, usec_t 
     }
 }
 
-__typeof__(invalidation_add) __real_invalidation_add, __wrap_invalidation_add;
+typeof(invalidation_add) __real_invalidation_add, __wrap_invalidation_add;
 
 void
 __wrap_invalidation_add(struct link *l, const struct record *r)
@@ -98,7 +98,7 @@ __wrap_invalidation_add(struct link *l, const struct record *r)
     }
 }
 
-__typeof__(invalidation_add_frame) __real_invalidation_add_frame, __wrap_invalidation_add_frame;
+typeof(invalidation_add_frame) __real_invalidation_add_frame, __wrap_invalidation_add_frame;
 
 void
 __wrap_invalidation_add_frame(struct link *l, struct request *frame)
@@ -108,7 +108,7 @@ __wrap_invalidation_add_frame(struct link *l, struct request *frame)
     }
 }
 
-__typeof__(invalidation_step) __real_invalidation_step, __wrap_invalidation_step;
+typeof(invalidation_step) __real_invalidation_step, __wrap_invalidation_step;
 
 /* It adds the frames that are overdue before peer_timeout, by calls that no wrapper sees. */
 void
@@ -119,7 +119,7 @@ __wrap_invalidation_step(struct peers *p)
     }
 }
 
-__typeof__(membership_former_keys_on_view) __real_membership_former_keys_on_view,
+typeof(membership_former_keys_on_view) __real_membership_former_keys_on_view,
     __wrap_membership_former_keys_on_view;
 
 void
@@ -134,7 +134,7 @@ __wrap_membership_former_keys_on_view(struct membership *c, struct view *v, usec
     v->former_since = rule_off != RULE_FORMER_KEYS ? v->former_since : 0;
 }
 
-__typeof__(handoff_early_step) __real_handoff_early_step, __wrap_handoff_early_step;
+typeof(handoff_early_step) __real_handoff_early_step, __wrap_handoff_early_step;
 
 bool
 __wrap_handoff_early_step(struct peers *p, handoff_select_fn *selects, usec_t now)
@@ -143,7 +143,7 @@ __wrap_handoff_early_step(struct peers *p, handoff_select_fn *selects, usec_t no
                                      now);
 }
 
-__typeof__(replicate_report_gap) __real_replicate_report_gap, __wrap_replicate_report_gap;
+typeof(replicate_report_gap) __real_replicate_report_gap, __wrap_replicate_report_gap;
 
 /* A node that acts as a release up to 0.4.0 lacks this rule too. */
 void

@@ -68,8 +68,8 @@ void stage_need(const struct stage *s, bool holds, const char *what);
 /* -- clients -- */
 
 /* Sends commands on a new connection, and lets no time pass. Adds the last "\r\n". */
-struct stage_call *__attribute__((format(printf, 3, 4)))
-stage_send(struct stage *s, unsigned node, const char *format, ...);
+struct stage_call *__attribute__((format(printf, 3, 4))) stage_send(struct stage *s, unsigned node,
+                                                                    const char *format, ...);
 /* Waits for all replies of the call. Returns them, or those before the connection broke. */
 const char *stage_reply(struct stage *s, struct stage_call *call);
 /* The node has to acknowledge the write. NULL as value deletes the key. */

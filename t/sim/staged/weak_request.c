@@ -5,5 +5,5 @@
 #pragma weak membership_anti_entropy_request
 #include "membership/repair/membership_anti_entropy.c" /* NOLINT(bugprone-suspicious-include) */
 
-__typeof__(membership_anti_entropy_request) rules_real_request
+typeof(membership_anti_entropy_request) rules_real_request
     __attribute__((alias("membership_anti_entropy_request")));

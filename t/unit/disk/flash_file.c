@@ -20,7 +20,7 @@ static char path[FILES][64], map_path[FILES][PATH_MAX];
 static struct flash_file_config config;
 static struct flash_file f;
 static struct err_detail detail;
-static _Alignas(FLASH_ALIGN) char page[FLASH_ALIGN];
+static alignas(FLASH_ALIGN) char page[FLASH_ALIGN];
 
 static void
 config_reset(void)

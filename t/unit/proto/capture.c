@@ -6,12 +6,9 @@
 enum { FIN = 1, SYN = 2, RST = 4, PSH = 8, ACK = 16 };
 enum { REPLY = 256, OWN = 512, VLAN = 1024, FRAGMENT = 2048, PADDED = 4096 };
 
-#define TEXT(literal)                                                                              \
-    {                                                                                              \
-        (literal), sizeof(literal) - 1                                                             \
-    }
-#define BINARY_GET  "\x80\0\0\1\0\0\0\0\0\0\0\1\0\0\0\0\0\0\0\0\0\0\0\0k"
-#define BINARY_STAT "\x80\x10\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0"
+#define TEXT(literal) { (literal), sizeof(literal) - 1 }
+#define BINARY_GET    "\x80\0\0\1\0\0\0\0\0\0\0\1\0\0\0\0\0\0\0\0\0\0\0\0k"
+#define BINARY_STAT   "\x80\x10\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0"
 
 struct packet {
     unsigned flags;
@@ -92,18 +89,9 @@ add(struct capture *c, unsigned port, uint32_t first, struct packet p)
     capture_add(c, LINK_ETHERNET, slice_of(frame, len));
 }
 
-#define OPEN                                                                                       \
-    {                                                                                              \
-        .flags = SYN                                                                               \
-    }
-#define AT(n, literal)                                                                             \
-    {                                                                                              \
-        PSH, n, TEXT(literal), 0                                                                   \
-    }
-#define AS(f, n, bytes)                                                                            \
-    {                                                                                              \
-        f, n, TEXT(bytes), 0                                                                       \
-    }
+#define OPEN            { .flags = SYN }
+#define AT(n, literal)  { PSH, n, TEXT(literal), 0 }
+#define AS(f, n, bytes) { f, n, TEXT(bytes), 0 }
 
 static const struct {
     const char *why;

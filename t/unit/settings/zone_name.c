@@ -7,7 +7,7 @@
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 
-_Static_assert(ZONE_NAME_MAX == CLUSTER_ZONE_MAX, "a short name fits a ring entry");
+static_assert(ZONE_NAME_MAX == CLUSTER_ZONE_MAX, "a short name fits a ring entry");
 
 #define LONGEST "a23456789-123456789-123456789-123456789-123456789-123456789-123"
 

@@ -12,7 +12,6 @@
  * All calls: the worker's thread. Tested in t/unit/node/replication/copies/full_cluster.c.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define EVICTION_REPORT_BATCH 256u /* hashes in a frame, at most */

@@ -11,7 +11,6 @@
  * can lose a count. Tested in t/unit/node/replication/copies/key_heat.c.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

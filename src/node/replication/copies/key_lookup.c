@@ -16,7 +16,7 @@
 #define SEND_EVERY USEC_PER_SEC
 #define KEPT_LOOK  (10 * USEC_PER_MSEC) /* for more questions, while there have been some */
 
-_Static_assert(EVICTION_REPORT_BATCH <= BATCH_ROOM, "a longer frame is refused");
+static_assert(EVICTION_REPORT_BATCH <= BATCH_ROOM, "a longer frame is refused");
 
 /* By kind. */
 struct key_lookup {

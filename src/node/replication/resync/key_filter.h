@@ -10,7 +10,6 @@
 #pragma once
 #include "base/clock.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct key_filter;

@@ -32,7 +32,7 @@ link_route_find_target(const struct peers *p, node_id id, usec_t now, struct add
     return id == TARGET;
 }
 
-__typeof__(connect_start) __real_connect_start, __wrap_connect_start;
+typeof(connect_start) __real_connect_start, __wrap_connect_start;
 
 /* Replaces the relay's connect timeout by one that no busy machine reaches. */
 int

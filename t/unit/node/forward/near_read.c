@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define MS(n) ((n)*USEC_PER_MSEC)
+#define MS(n) ((n) * USEC_PER_MSEC)
 #define POOLS "near prefix=n near=1s\n"
 #define GET   "get @\r\n"
 #define OLD   "VALUE @ 5 1\r\n1\r\nEND\r\n"

@@ -8,7 +8,7 @@
 #include <criterion/new/assert.h>
 #include <string.h>
 
-#define MS(n) ((n)*USEC_PER_MSEC)
+#define MS(n) ((n) * USEC_PER_MSEC)
 #define POOLS "pages prefix=p refill=300ms\n"
 #define GET   "get @\r\n"
 #define SET   "set @ 0 0 1\r\nx\r\n"

@@ -9,7 +9,7 @@
 #include <criterion/new/assert.h>
 #include <stdio.h>
 
-#define MS(n)     ((n)*USEC_PER_MSEC)
+#define MS(n)     ((n) * USEC_PER_MSEC)
 #define STEP      MS(50)
 #define HIT       "VA 1\r\n1\r\n"
 #define MISS      "EN\r\n"

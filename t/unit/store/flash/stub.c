@@ -367,7 +367,7 @@ release_count(struct store_loose *loose)
 
 Test(stub, loose_item_is_read_in_place_and_released_by_its_last_pin)
 {
-    static _Alignas(8) char room[STORE_LOOSE_HEAD + 3000000];
+    static alignas(8) char room[STORE_LOOSE_HEAD + 3000000];
     struct store_loose owner = { release_count };
     struct item *it = store_loose_item(room + STORE_LOOSE_HEAD, 3000000, &owner);
     struct value_cursor v;

@@ -34,7 +34,7 @@
 enum quick_order { QUICK_LESS = 1, QUICK_SAME = 2, QUICK_MORE = 4, QUICK_UNORDERED = 8 };
 
 /* The operands of the comparison that has failed in this assertion, or "". */
-static _Thread_local char quick_values[4096];
+static thread_local char quick_values[4096];
 
 #define QUICK_COMPARER(name, type, format)                                                         \
     static inline bool name(type a, type b, int wanted)                                            \
@@ -81,13 +81,13 @@ quick_near_dbl(double a, double b, double epsilon)
         QUICK_COMPARER_OF(quick_a)(quick_a, quick_b, wanted);                                      \
     })
 
-#define eq(tag, a, b) QUICK_COMPARE(tag, a, b, QUICK_SAME)
-#define ne(tag, a, b) QUICK_COMPARE(tag, a, b, ~QUICK_SAME)
-#define lt(tag, a, b) QUICK_COMPARE(tag, a, b, QUICK_LESS)
-#define le(tag, a, b) QUICK_COMPARE(tag, a, b, QUICK_LESS | QUICK_SAME)
-#define ge(tag, a, b) QUICK_COMPARE(tag, a, b, ~QUICK_LESS)
-#define zero(tag, a)  QUICK_COMPARE(tag, a, 0, QUICK_SAME)
-#define not(criterion) (!(criterion))
+#define eq(tag, a, b)                  QUICK_COMPARE(tag, a, b, QUICK_SAME)
+#define ne(tag, a, b)                  QUICK_COMPARE(tag, a, b, ~QUICK_SAME)
+#define lt(tag, a, b)                  QUICK_COMPARE(tag, a, b, QUICK_LESS)
+#define le(tag, a, b)                  QUICK_COMPARE(tag, a, b, QUICK_LESS | QUICK_SAME)
+#define ge(tag, a, b)                  QUICK_COMPARE(tag, a, b, ~QUICK_LESS)
+#define zero(tag, a)                   QUICK_COMPARE(tag, a, 0, QUICK_SAME)
+#define not(criterion)                 (!(criterion))
 #define epsilon_eq(tag, a, b, epsilon) quick_near_##tag(a, b, epsilon)
 
 __attribute__((format(printf, 5, 6))) static inline void
