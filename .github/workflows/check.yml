@@ -29,7 +29,7 @@ jobs:
       CHECK_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
       LANG: C.UTF-8
     container:
-      # The baselines of `make cost` and `make analyze` are those of Debian 12's tools.
+      # The baselines of `make cost` and `make analyze` are for Debian 12's glibc and cppcheck.
       image: debian:bookworm
       # contrib/check-needs lists what the tests need.  The volumes put flash files and the second
       # Debian on the runner's own file system, instead of an overlay.
@@ -49,7 +49,11 @@ jobs:
         with:
           init-shell: none
           generate-run-shell: false
-      - name: Limit the randomness of addresses, or Debian 12's sanitizers crash
+      - run: contrib/install-compiler
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
+      - name: Limit the randomness of addresses, or the sanitizers can crash
         run: echo 28 > /proc/sys/vm/mmap_rnd_bits
       - run: contrib/check "$CHECK"
       - if: failure()
@@ -74,6 +78,11 @@ jobs:
         with:
           fetch-depth: 0 # as in a user's clone
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          generate-run-shell: false
+      - run: sudo env "PATH=$PATH" contrib/install-compiler
       - run: t/package/first-day
       - if: failure()
         uses: actions/upload-artifact@v4

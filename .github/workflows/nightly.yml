@@ -26,7 +26,7 @@ jobs:
           - model
           - analyze
     container:
-      # `make analyze` fails only on the findings of Debian 12's tools.
+      # `make analyze` fails only on the findings of GCC 16 and of Debian 12's cppcheck.
       image: debian:bookworm
       # LeakSanitizer traces the fuzzer's threads.
       options: --init --cap-add SYS_PTRACE
@@ -39,6 +39,11 @@ jobs:
           persist-credentials: false
       - name: Own the checkout, or git refuses to read it
         run: chown -R root .
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          generate-run-shell: false
+      - run: contrib/install-compiler
       - run: contrib/install-packages build check lint fuzz
       - run: ./bootstrap && mkdir build && cd build && ../configure --enable-debug
       - run: make -C build -j"$(nproc)" ${{ matrix.goal }}

@@ -25,6 +25,11 @@ jobs:
       - name: Own the checkout, or git refuses to read it
         run: chown -R root .
       - run: contrib/release/check-tag "$GITHUB_REF_NAME"
+      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
+        with:
+          init-shell: none
+          generate-run-shell: false
+      - run: contrib/install-compiler
       - run: contrib/install-packages build
       - run: contrib/release/tarball
       - uses: actions/upload-artifact@v4
@@ -60,7 +65,12 @@ jobs:
         with:
           name: files-tarball
           path: build-release/files
-      - run: apt-get update && apt-get build-dep -y ./
+      - run: apt-get update && apt-get install -y ca-certificates && apt-get build-dep -y ./
+      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
+        with:
+          init-shell: none
+          generate-run-shell: false
+      - run: contrib/install-compiler
       - run: contrib/release/debs
       - uses: actions/upload-artifact@v4
         with:

@@ -26,7 +26,12 @@ Source0:        magpie-%{version}.tar.gz
 # Magpie needs a little-endian processor.
 ExcludeArch:    s390x
 
+# RHEL's own gcc is too old, so there GCC 16 has to come first on the PATH.
+%if 0%{?fedora}
+BuildRequires:  gcc >= 16
+%else
 BuildRequires:  gcc
+%endif
 BuildRequires:  libev-devel
 BuildRequires:  make
 BuildRequires:  pkgconfig(jansson) >= 2.12

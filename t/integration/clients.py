@@ -25,7 +25,7 @@ ENVIRONMENT.setdefault("NODE_PATH", os.path.join(TOP, "build-check", "node", "no
 if REFERENCE:
     ENVIRONMENT["REFERENCE"] = "1"  # for what memcached does not do
 
-NPM = "nodejs, and contrib/check node"
+NPM = "Node.js 26, and contrib/check node"
 # (name, Debian package or where it comes from, interpreter, script, arguments before host and port)
 SESSIONS = [
     ("pylibmc", "python3-pylibmc", "/usr/bin/python3", "pylibmc_session.py", []),

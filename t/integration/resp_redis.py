@@ -285,7 +285,7 @@ LIBRARIES = [  # name, where it comes from, interpreter, script
     ("Flask-Caching", "python3-flask-caching", "/usr/bin/python3", "redis_flask.py"),
     ("Rails", "ruby-activesupport, ruby-redis", "ruby", "redis_rails.rb"),
     ("Symfony", "php-symfony-cache, php-redis", "php", "redis_symfony.php"),
-    ("Keyv", "nodejs, and contrib/check node", "node", "node/keyv.js"),
+    ("Keyv", "Node.js 26, and contrib/check node", "node", "node/keyv.js"),
 ]
 
 
