@@ -25,7 +25,7 @@ static const struct member_info full = {
     .ring_ops = 0xdeadbeef,
     .ring_digest = UINT64_C(0x0123456789abcdef),
     .ready = UINT64_C(0xfedcba9876543210),
-    .host = "a-name-that-is-as-long-as-the-name-of-a-node-can-be-in-a-cluster",
+    .host = "a-name-that-is-as-long-as-the-name-of-a-node-can-be-in-clusters",
     .zone = "fifteen-letters",
     .keys = 0xfffffffe,
 };

@@ -37,6 +37,7 @@ static const struct peer_hello hello = {
 
 Test(peer, a_greeting_is_read_as_it_was_written)
 {
+    [[gnu::nonstring]]
     static const char want[40] = "MAGPIE\0\1"
                                  "\2\3\1\7\x34\x12\x78\x56"
                                  "\x88\x77\x66\x55\x44\x33\x22\x11"
