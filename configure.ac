@@ -113,6 +113,8 @@ MAGPIE_CFLAG([HARDEN_CFLAGS], [-fstack-clash-protection])
 # Returns go where the call came from (shadow stack, PAC), if the C library's start files were built
 # so too.  Not for jumps on amd64: marks for them cost 1 % of instructions, and Linux ignores them.
 MAGPIE_CFLAG([HARDEN_CFLAGS], [-fcf-protection=return -mbranch-protection=standard])
+# Without it, GCC lets { 0 } clear only the first member of a union.
+MAGPIE_CFLAG([HARDEN_CFLAGS], [-fzero-init-padding-bits=unions])
 MAGPIE_CFLAG([HARDEN_CFLAGS], [-fPIE])
 MAGPIE_LDFLAG([HARDEN_LDFLAGS], [-pie])
 MAGPIE_LDFLAG([HARDEN_LDFLAGS], [-Wl,-z,relro])

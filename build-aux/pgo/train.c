@@ -13,12 +13,15 @@
 #include "lockstep.h"
 #include "rig.h"
 
-#include <gcov.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+/* These are in gcov.h, which clang-tidy does not have. */
+void __gcov_reset(void);
+void __gcov_dump(void);
 
 #define CLIENTS    12
 #define FDS_MAX    1024

@@ -118,7 +118,7 @@ node_at(const struct addr *a)
 static inline node_id
 id_of(int i)
 {
-    return (node_id)(100 + i);
+    return 100 + (node_id)i;
 }
 
 static inline bool

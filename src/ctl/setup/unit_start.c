@@ -24,7 +24,7 @@ static PRINTF(1, 2) bool command_run(const char *fmt, ...)
     vsnprintf(command, sizeof command, fmt, args);
     va_end(args);
     snprintf(line, sizeof line, "{ %s; } >&2", command);
-    /* NOLINTNEXTLINE(cert-env33-c): the commands have no input of the user */
+    /* NOLINTNEXTLINE(cert-env33-c,bugprone-command-processor): no input of the user */
     return system(line) == 0;
 }
 

@@ -19,7 +19,7 @@ view_of(unsigned peers, enum member_search search)
     struct view *v = calloc(1, sizeof *v + (peers + 1) * sizeof *v->node);
 
     cr_assert(v != NULL);
-    for (; v->count <= peers; v->count++) {
+    for (; v->count <= (uint16_t)peers; v->count++) {
         char id = (char)('1' + v->count);
 
         v->node[v->count].info = (struct member_info){ .id = (node_id)id,
