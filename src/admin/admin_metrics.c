@@ -400,7 +400,7 @@ put_miss_causes(struct prom *p, const struct prefix_report *report)
     family(p, "misses_per_second");
     for (enum prefix_cause c = PREFIX_EVICTED; c < PREFIX_CAUSES; c++) {
         ADD_FORMAT(p, "magpie_misses_per_second{cause=\"%s\"} %.3f\n", prefix_report_cause(c),
-                   report->total[PREFIX_MISSES + c]);
+                   report->total[PREFIX_MISSES_BY(c)]);
     }
     if (report->rows > 0) {
         family(p, "prefix_misses_per_second");
@@ -414,7 +414,7 @@ put_miss_causes(struct prom *p, const struct prefix_report *report)
             add_text(p, "magpie_prefix_misses_per_second{prefix=\"");
             add_label_value(p, slice_of(text, strlen(text)));
             ADD_FORMAT(p, "\",cause=\"%s\"} %.3f\n", prefix_report_cause(c),
-                       n->own[PREFIX_MISSES + c]);
+                       n->own[PREFIX_MISSES_BY(c)]);
         }
     }
 }

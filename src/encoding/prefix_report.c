@@ -22,12 +22,12 @@ static const char *const measure_names[PREFIX_MEASURES] = {
     [PREFIX_HITS] = "hits_per_second",
     [PREFIX_WRITES] = "writes_per_second",
     [PREFIX_EVICTIONS] = "evictions_per_second",
-    [PREFIX_MISSES + PREFIX_EVICTED] = "misses_evicted_per_second",
-    [PREFIX_MISSES + PREFIX_EXPIRED] = "misses_expired_per_second",
-    [PREFIX_MISSES + PREFIX_DELETED] = "misses_deleted_per_second",
-    [PREFIX_MISSES + PREFIX_FLUSHED] = "misses_flushed_per_second",
-    [PREFIX_MISSES + PREFIX_NEVER_STORED] = "misses_never_stored_per_second",
-    [PREFIX_MISSES + PREFIX_UNKNOWN] = "misses_unknown_per_second",
+    [PREFIX_MISSES_BY(PREFIX_EVICTED)] = "misses_evicted_per_second",
+    [PREFIX_MISSES_BY(PREFIX_EXPIRED)] = "misses_expired_per_second",
+    [PREFIX_MISSES_BY(PREFIX_DELETED)] = "misses_deleted_per_second",
+    [PREFIX_MISSES_BY(PREFIX_FLUSHED)] = "misses_flushed_per_second",
+    [PREFIX_MISSES_BY(PREFIX_NEVER_STORED)] = "misses_never_stored_per_second",
+    [PREFIX_MISSES_BY(PREFIX_UNKNOWN)] = "misses_unknown_per_second",
     [PREFIX_SAMPLES] = "samples",
     [PREFIX_READ_SAMPLES] = "read_samples",
     [PREFIX_MISS_SAMPLES] = "miss_samples",
@@ -236,9 +236,9 @@ prefix_report_miss_share(const double *own, enum prefix_cause cause)
     double all = 0;
 
     for (unsigned i = 0; i < PREFIX_CAUSES && own[PREFIX_MISS_SAMPLES] >= READ_SAMPLES_MIN; i++) {
-        all += own[PREFIX_MISSES + i];
+        all += own[PREFIX_MISSES_BY(i)];
     }
-    return share_of(own[PREFIX_MISSES + cause], all);
+    return share_of(own[PREFIX_MISSES_BY(cause)], all);
 }
 
 void

@@ -53,6 +53,9 @@ enum prefix_measure {
     PREFIX_MEASURES = PREFIX_HOT_SAMPLES + PREFIX_CAUSES
 };
 
+/* The measure that counts the misses of a cause. */
+#define PREFIX_MISSES_BY(cause) (PREFIX_MISSES + (unsigned)(cause))
+
 /* From these recent counts on, a prefix gets advice. */
 #define PREFIX_TREE_REDUNDANT 40 /* stores; more than one small stampede has */
 #define PREFIX_TREE_IN_VAIN   10 /* waits */

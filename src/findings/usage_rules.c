@@ -224,7 +224,7 @@ flood_check(struct finding_list *l, const struct prefix_tree_node *n, const stru
         const double *other = r->row[i]->own;
 
         if (r->row[i] != n &&
-            other[PREFIX_EVICTIONS] + other[PREFIX_MISSES + PREFIX_EVICTED] >= 1) {
+            other[PREFIX_EVICTIONS] + other[PREFIX_MISSES_BY(PREFIX_EVICTED)] >= 1) {
             has_victim = true;
             is_shared |= place_of(r->row[i], pools).pool == pool;
         }

@@ -22,7 +22,7 @@ notice_is_shown(uint64_t version, uint64_t clock)
 uint64_t
 region_notices_last(const struct node *n, enum region_notice notice)
 {
-    return store_region_fact(n->store, STORE_REGION_NOTICE + notice);
+    return store_region_fact(n->store, STORE_REGION_NOTICE + (unsigned)notice);
 }
 
 bool
@@ -30,7 +30,7 @@ region_notices_raise(const struct node *n, enum region_notice notice, uint64_t v
 {
     bool is_new = version != 0 && !notice_is_shown(region_notices_last(n, notice), version);
 
-    (void)store_raise_region_fact(n->store, STORE_REGION_NOTICE + notice, version);
+    (void)store_raise_region_fact(n->store, STORE_REGION_NOTICE + (unsigned)notice, version);
     return is_new;
 }
 

@@ -54,9 +54,11 @@ miss_causes_sample_key(struct worker *w, const struct command *c)
         every = every > least ? every : least;
     }
     if (repeats <= COLD_MISSES && draw * every >> 24 == 0) {
-        prefix_traffic_count_miss(traffic, c->key, PREFIX_OLD_SAMPLES + cause, every, w->now);
+        prefix_traffic_count_miss(traffic, c->key, PREFIX_OLD_SAMPLES + (unsigned)cause, every,
+                                  w->now);
     } else if (repeats <= HOT_MISSES && cause != PREFIX_UNKNOWN) {
-        prefix_traffic_count_miss(traffic, c->key, PREFIX_HOT_SAMPLES + cause, every, w->now);
+        prefix_traffic_count_miss(traffic, c->key, PREFIX_HOT_SAMPLES + (unsigned)cause, every,
+                                  w->now);
     }
 }
 
@@ -77,7 +79,7 @@ miss_causes_sample(struct worker *w, const struct command *c)
         weight *= COUNT_EVERY;
     }
     unsigned measure =
-        kind == STORE_EXPLAIN_NO_ANSWER ? PREFIX_OLD_MISSES : PREFIX_MISSES + cause_of(kind);
+        kind == STORE_EXPLAIN_NO_ANSWER ? PREFIX_OLD_MISSES : PREFIX_MISSES_BY(cause_of(kind));
 
     prefix_traffic_count_miss(traffic, c->key, measure, weight, w->now);
 }
@@ -119,18 +121,18 @@ miss_causes_resolve(double *own, bool lacks_history)
         cold_misses < own[PREFIX_OLD_COUNT] ? cold_misses / own[PREFIX_OLD_COUNT] : 1;
 
     if (known < OLD_SAMPLES_MIN) {
-        own[PREFIX_MISSES + PREFIX_UNKNOWN] += own[PREFIX_OLD_MISSES];
+        own[PREFIX_MISSES_BY(PREFIX_UNKNOWN)] += own[PREFIX_OLD_MISSES];
     }
     for (unsigned i = 0; i < PREFIX_UNKNOWN && known >= OLD_SAMPLES_MIN; i++) {
         double of_cold = cold[i] / known;
         double of_hot = (hot[i] + PRIOR_SAMPLES * of_cold) / (known_sum(hot) + PRIOR_SAMPLES);
 
-        own[PREFIX_MISSES + i] +=
+        own[PREFIX_MISSES_BY(i)] +=
             own[PREFIX_OLD_MISSES] * (cold_part * of_cold + (1 - cold_part) * of_hot);
     }
     own[PREFIX_OLD_MISSES] = 0;
     if (lacks_history) {
-        own[PREFIX_MISSES + PREFIX_UNKNOWN] += own[PREFIX_MISSES + PREFIX_NEVER_STORED];
-        own[PREFIX_MISSES + PREFIX_NEVER_STORED] = 0;
+        own[PREFIX_MISSES_BY(PREFIX_UNKNOWN)] += own[PREFIX_MISSES_BY(PREFIX_NEVER_STORED)];
+        own[PREFIX_MISSES_BY(PREFIX_NEVER_STORED)] = 0;
     }
 }

@@ -153,7 +153,7 @@ prefix_traffic_count_miss(struct prefix_traffic *p, struct slice key, unsigned m
         own[PREFIX_OLD_COUNT] += measure == PREFIX_OLD_MISSES ? weight : 0;
         own[PREFIX_MISS_SAMPLES] += measure < PREFIX_SAMPLES;
         p->miss_samples[measure >= PREFIX_OLD_SAMPLES &&
-                        measure != PREFIX_OLD_SAMPLES + PREFIX_UNKNOWN]++;
+                        measure != PREFIX_OLD_SAMPLES + (unsigned)PREFIX_UNKNOWN]++;
         spin_unlock(&p->lock);
     }
 }
