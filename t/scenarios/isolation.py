@@ -131,7 +131,7 @@ def nodes_without_most_seeds_serve_all_but_locks():
                 tap.ok(b"SERVER_ERROR" in process.once(lock), "but grants no lock")
         said = node.ctl("status")[1]
         tap.ok(all(at(port) in said for port in ports[:3]), "status names the seeds", said)
-        tap.ok("critical" in said and "too few seeds" in said, "and the refusal", said)
+        tap.ok("[critical: too_few_seeds]" in said, "and the refusal", said)
         set_join(node, at(*ports[3:]), "--all")
         tap.ok(poll(lambda: node.once(lock) == b"STORED\r\n"), "until the seeds are right")
 

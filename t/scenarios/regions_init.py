@@ -155,26 +155,26 @@ def start_teams(world):
 
 def flush_in_one_region_ends_no_session_in_another():
     """Through the gateway of a team with key_prefix, of one without, and at a node."""
-    def sync():
-        for name in "eu", "us":
-            profile = str(w.top / name / "operator/magpiectl.conf")
-            code, said = w.ctl("regions", "--wait", int(DEADLINE), MAGPIECTL_PROFILE=profile)
-            assert code == 0, said
+    def sync(name):
+        profile = str(w.top / name / "operator/magpiectl.conf")
+        code, said = w.ctl("regions", "--wait", int(DEADLINE), MAGPIECTL_PROFILE=profile)
+        assert code == 0, said
 
     with World() as w:
         conns = start_teams(w)
+        sync("us")  # after its first flush, us says that it lacks sessions of eu
         for where, team, flusher in (("shop's gateway", "shop", conns["us", "shop"]),
                                      ("default's gateway", "default", conns["us", "default"]),
                                      ("a node", "shop", w.login("us", "admin"))):
             eu, us = conns["eu", team], conns["us", team]
             session, page = b"s:%d" % len(where), b"page%d" % len(where)
-            sync()
+            sync("eu")
             for key in session, page:
                 eu.set(key, b"v")
-            sync()
+            assert poll(lambda us=us, session=session: us.get(session), AGREE)
             tap.is_((us.get(session), flusher.ask(b"flush_all\r\n"), us.get(session)),
                     (b"v", b"OK\r\n", None), f"{where}: a flush ends the session in us")
-            sync()
+            sync("eu")
             tap.is_((eu.get(session), eu.get(page)), (b"v", None),
                     f"{where}: eu keeps the session, and loses the page")
 

@@ -21,8 +21,8 @@ async function main() {
   await cache.setMany(keys.map((key) => ({ key, value: key, ttl: 100000 })));
   check(await cache.getMany(keys), keys, 'setMany, getMany');
   check(await cache.hasMany(['a', 'none']), [true, false], 'hasMany');
-  check([await cache.delete('a'), await cache.deleteMany(keys.slice(0, 100))], [true, true],
-    'delete, deleteMany');
+  check([await cache.delete('a'), await cache.deleteMany(keys.slice(0, 100))],
+    [true, Array(100).fill(true)], 'delete, deleteMany');
   for await (const [, value] of cache.iterator()) {
     seen.add(value);
   }
