@@ -6,7 +6,7 @@
  * keys outlast. Other regions read it in the status. A region that has lost its data has lost its
  * notices too, so the others also note its return themselves (node/region/region_link_status.c).
  *
- * Any thread. Tested in t/scenarios/regions_apart.py and t/integration/findings.py.
+ * Any thread. Tested in t/scenarios/regions_gaps.py and t/integration/findings.py.
  */
 #pragma once
 #include "node/core/node.h"

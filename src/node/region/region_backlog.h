@@ -21,7 +21,7 @@
  * The other region compares if `dropped` is above that link's `reached`, up to which it has ever
  * been in sync.
  *
- * Private to node/region/. Tested in t/sim/regions.c and t/scenarios/regions_apart.py.
+ * Private to node/region/. Tested in t/sim/regions.c and t/scenarios/regions_restarts.py.
  */
 #pragma once
 #include "node/region/region_input.h"

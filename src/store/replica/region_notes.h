@@ -11,7 +11,7 @@
  * Earlier releases must not misread the notes. So the words of this table have a scale above their
  * range, which they ignore, and single numbers travel as the versions of keys with reserved hashes.
  *
- * Private to store/. Any thread. Tested in t/sim/regions.c and t/scenarios/regions_apart.py.
+ * Private to store/. Any thread. Tested in t/sim/regions.c and t/scenarios/regions_gaps.py.
  */
 #pragma once
 #include "store/replica/removals.h"
