@@ -216,11 +216,10 @@ def missing_peer_is_skipped_with_a_message():
 
 
 def nodes_that_forward_and_bare_proxy_are_measured():
-    for row, needed in (("any node, chart's default: get", PROGRAM),
-                        ("bare proxy with TLS: set", os.environ.get("BARE", "t/bench/bare"))):
-        if not (shutil.which("memcached") and shutil.which(needed)):
-            tap.skip(row, "memcached or %s is missing" % needed)
-            continue
+    if not shutil.which("memcached"):
+        tap.skip("forwarding nodes and the bare proxy", "memcached is missing")
+        return
+    for row in "any node, chart's default: get", "bare proxy with TLS: set":
         code, out, _ = bench("deployed", BENCH_ONLY=row)
         tap.ok(code == 0 and re.search(r"\| %s \| [\d.,]+ \| \d" % row, out), row, out)
 

@@ -136,6 +136,11 @@ def shape(line):
     return " +".join(map(re.escape, words)).replace("0", FIGURE).replace("NAME", r"\S+")
 
 
+def unwrapped(text):
+    """Where status wraps a line depends on the length of its figures."""
+    return re.sub(r"\n +", " ", text)
+
+
 def quiet_blocks():
     return [block for title in QUIET
             for block in pages.blocks("doc/monitoring.md", "console", title)]
@@ -150,14 +155,14 @@ def status_looks_as_shown_on_a_terminal(home):
         fill(c, USERS)
 
         def check(command, shown, skipped=""):
-            want = skipped + "".join(shape(line) + "\n" for line in shown.splitlines())
+            want = skipped + "".join(shape(line) + "\n" for line in unwrapped(shown).splitlines())
             said = []
 
             def matches():
                 conn.ask(b"get %s\r\n" % b" ".join(key for key, _ in USERS), b"END\r\n")
                 script = "NO_COLOR=1 script -qc 'stty cols 100; %s' /dev/null" % command
                 said.append(pages.shell(home, at(c.node(0)) + script))
-                return re.fullmatch(want, said[-1])
+                return re.fullmatch(want, unwrapped(said[-1]))
 
             tap.ok(wait_until(matches, AGREE), command, said[-1])
 
