@@ -168,6 +168,15 @@ queue_may_pin(const struct wal_buffer *j, const struct wal_queue *l)
     return pinned == 0 || pinned < queue_pinned_max(j);
 }
 
+/* True if the buffer pins more than half of the values or bytes that it may. */
+static bool
+queue_pins_half(const struct wal_buffer *j, const struct wal_queue *l)
+{
+    uint64_t pinned = queue_pinned(l);
+
+    return queue_longs_room(l) < LONGS / 2 || (pinned > 0 && pinned > queue_pinned_max(j) / 2);
+}
+
 static bool
 buffer_goes_on(const struct wal_buffer *j)
 {
@@ -197,6 +206,15 @@ size_t
 wal_buffer_expected_max(const struct wal_buffer *j)
 {
     return j->config.queue_bytes / 2;
+}
+
+bool
+wal_buffer_is_behind(const struct wal_buffer *j, unsigned queue)
+{
+    const struct wal_queue *l = &j->queue[queue];
+
+    return (queue_room(j, l) < j->config.queue_bytes / 4 * 3 || queue_pins_half(j, l)) &&
+           !buffer_goes_on(j);
 }
 
 /* Returns room for n bytes in the ring. If it is full, counts a missed entry and returns NULL. */
@@ -396,10 +414,9 @@ bool
 wal_buffer_is_urgent(const struct wal_buffer *j, unsigned queue)
 {
     const struct wal_queue *l = &j->queue[queue];
-    uint64_t pinned = queue_pinned(l);
 
     return LOAD(l->awaited) || queue_room(j, l) <= j->config.queue_bytes - PART_BYTES ||
-           queue_longs_room(l) < LONGS / 2 || (pinned > 0 && pinned > queue_pinned_max(j) / 2);
+           queue_pins_half(j, l);
 }
 
 void

@@ -56,6 +56,9 @@ bool wal_buffer_has_room(const struct wal_buffer *j, unsigned queue);
  * wal_buffer_expected_max() at most, so an empty buffer always has room. */
 bool wal_buffer_has_room_beyond(const struct wal_buffer *j, unsigned queue, size_t bytes);
 size_t wal_buffer_expected_max(const struct wal_buffer *j);
+/* True if so much waits for the disk that work which can wait should leave the rest of the buffer
+ * to commands. The buffer is then also urgent. Always false with WAL_BUFFER_GOES_ON. */
+bool wal_buffer_is_behind(const struct wal_buffer *j, unsigned queue);
 /* Logs a record. The key must be locked. Copies the value, or takes its own pin. */
 void wal_buffer_put(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
                     const struct store_record *record);

@@ -9,8 +9,23 @@
 #include <assert.h>
 
 #define RETRY_MAX     (100 * USEC_PER_MSEC)
-#define COMPRESS_LOOK USEC_PER_MSEC
+#define BEHIND_LOOK   USEC_PER_MSEC
 #define COMPRESS_WAIT (25 * USEC_PER_MSEC) /* for each page at most: clients may keep it busy */
+#define LOG_WAIT      USEC_PER_SEC         /* likewise */
+
+/* True while this node cannot keep up with the pages that it has received. Records arrive plain,
+ * so too many at once would evict those that came before. A full log buffer would stop all links
+ * to this worker until the disk has caught up, and the other nodes would declare this one dead. */
+static bool
+node_is_behind(struct worker *w, usec_t waited)
+{
+    const struct wal_buffer *log = w->node->wal;
+
+    return (waited < COMPRESS_WAIT && store_compress_is_behind(w->node->store)) ||
+           (waited < LOG_WAIT && log != NULL && wal_buffer_is_behind(log, w->index)) ||
+           (waited < FLASH_WRITER_GRACE && w->flash &&
+            flash_admit_asks_for_room(w, FLASH_ADMIT_PIECE));
+}
 
 bool
 page_pull_is_due(struct link *l, const struct page_pull *p, usec_t now)
@@ -18,12 +33,8 @@ page_pull_is_due(struct link *l, const struct page_pull *p, usec_t now)
     struct worker *w = l->peers->worker;
     usec_t next = p->next;
 
-    /* Records arrive plain.  Too many at once would evict those that came before. */
-    if (next <= now && p->id == 0 &&
-        ((now < p->asked + COMPRESS_WAIT && store_compress_is_behind(w->node->store)) ||
-         (now < p->asked + FLASH_WRITER_GRACE && w->flash &&
-          flash_admit_asks_for_room(w, FLASH_ADMIT_PIECE)))) {
-        next = now + COMPRESS_LOOK;
+    if (next <= now && p->id == 0 && node_is_behind(w, now - p->asked)) {
+        next = now + BEHIND_LOOK;
     }
     if (p->id == 0 && next > now) {
         peers_wake_by(l->peers, next);

@@ -45,9 +45,9 @@ round_trip(uint64_t bytes)
     mesh_pump(&m);
 }
 
-/* The disk pauses until the log buffer is full. used: its bytes before the first page. */
-static void
-resync_with_a_pause(uint64_t used, uint64_t of_clients)
+/* Node 1 starts to resync. Its disk writes nothing, except in mesh_sync(). */
+static struct wal_buffer *
+resync_begin(void)
 {
     mesh_init_log(&m, 2, (const char *[]){ "memory_limit=64m", NULL }, false);
     m.replicas = 2;
@@ -56,15 +56,12 @@ resync_with_a_pause(uint64_t used, uint64_t of_clients)
     m.place[1] = RING_JOINING;
     m.copies = 1;
     mesh_settle_and_sweep(&m);
-    struct wal_buffer *log = m.node[1].node->wal;
+    return m.node[1].node->wal;
+}
 
-    while (wal_buffer_position(log, 0) < used) {
-        wal_buffer_put_flush(log, 0);
-    }
-    for (unsigned trip = 0; wal_buffer_has_room(log, 0); trip++) {
-        cr_assert_lt(trip, 200, "the keys fill the buffer");
-        round_trip(trip < 2 ? 0 : of_clients);
-    }
+static void
+resync_finish(struct wal_buffer *log)
+{
     for (unsigned trip = 0; trip < 200 && m.node[1].worker->copied == 0; trip++) {
         round_trip(0);
         mesh_sync(&m, 1);
@@ -74,15 +71,41 @@ resync_with_a_pause(uint64_t used, uint64_t of_clients)
     mesh_fini(&m);
 }
 
-/* The outcome depends on the room that is left before the last round trip. */
-Test(page_lanes, pages_in_flight_fit_the_log_buffer)
+Test(page_lanes, resync_leaves_the_log_buffer_to_commands_while_the_disk_is_slow)
 {
-    for (uint64_t used = 0; used <= 2 << 20; used += 1 << 20) {
-        resync_with_a_pause(used, 0);
+    struct wal_buffer *log = resync_begin();
+
+    for (unsigned trip = 0; trip < 200; trip++) {
+        round_trip(0);
+        cr_assert(wal_wait_has_room(m.node[1].worker), "after %u round trips", trip);
     }
+    cr_expect(wal_buffer_is_behind(log, 0));
+    resync_finish(log);
+}
+
+Test(page_lanes, resync_goes_on_while_the_log_stays_behind)
+{
+    struct wal_buffer *log = resync_begin();
+
+    while (!wal_buffer_is_behind(log, 0)) {
+        round_trip(0);
+    }
+    int64_t before = drive_metric(&m.node[1], M_CURR_ITEMS);
+
+    for (unsigned trip = 0; trip < 50; trip++) {
+        round_trip(0);
+    }
+    cr_expect_gt(drive_metric(&m.node[1], M_CURR_ITEMS), before);
+    resync_finish(log);
 }
 
 Test(page_lanes, clients_leave_room_for_the_pages_in_flight)
 {
-    resync_with_a_pause(0, UINT64_MAX);
+    struct wal_buffer *log = resync_begin();
+
+    for (unsigned trip = 0; wal_buffer_has_room(log, 0); trip++) {
+        cr_assert_lt(trip, 200, "the keys fill the buffer");
+        round_trip(trip < 2 ? 0 : UINT64_MAX);
+    }
+    resync_finish(log);
 }
