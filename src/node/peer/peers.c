@@ -195,6 +195,9 @@ links_reroute(struct peers *p, const struct view *v, usec_t now)
             l->is_bad |= now - l->heard > LINK_SILENCE; /* closing it retries its requests */
         }
         if (l && p->ring_number != v->ring_number && v->node[i].serving) {
+            /* A majority that has just formed resumes its last ring, and then fails the dead nodes
+             * over again. Requests wait for that, as after a disconnect. */
+            l->lost = l->state != LINK_UP && v->node[i].state >= MEMBER_DEAD ? now : l->lost;
             p->ops->hand_over(l);
         }
     }

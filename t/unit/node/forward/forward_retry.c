@@ -111,6 +111,22 @@ Test(forward_retry, a_command_whose_node_dies_is_answered_by_the_next)
     }
 }
 
+Test(forward_retry, command_waits_if_a_new_ring_makes_a_dead_node_its_primary_again)
+{
+    kill_it();
+    m.dead[1] = true;
+    depose_it();
+    for (unsigned i = 0; i < 20; i++) {
+        mesh_wait(&m, 100 * USEC_PER_MSEC);
+        mesh_pump(&m);
+    }
+    m.place[1] = RING_UP;
+    mesh_settle(&m);
+    EXPECT_TEXT(say("set", " 0 0 1\r\nx\r\n"), "", "it waits");
+    depose_it();
+    EXPECT_TEXT(answer(), "STORED\r\n", "the next primary replies");
+}
+
 /* The node died after it did what was asked, and before it said so: a counter counts once. */
 Test(forward_retry, retry_does_not_execute_twice)
 {
