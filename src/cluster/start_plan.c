@@ -163,6 +163,9 @@ beside_rival(const struct start_question *q, struct start_answer *a)
     a->worth[START_LAST][WRITE_LEVEL_ALL] = r->disputes_files   ? START_FOREIGN
                                             : r->self_was_alone ? START_YIELDING
                                                                 : START_TO_VERIFY;
+    if (q->has_place && r->disputes_files && q->stops) {
+        return START_WAIT;
+    }
     if (q->has_place && !q->has_ring && r->is_below_saved && r->is_premature) {
         return START_TELL;
     }

@@ -8,6 +8,7 @@
  * - Above level one, a restored record is served only if no majority that served later can have a
  *   newer one. Until then it is hidden: its key misses and can be written, and the record is kept.
  * - A node that was alone, or has the files of another cluster, removes no record of the cluster.
+ * - A node that stops does not give its files up for another cluster. Its next start decides.
  *
  * A minority that has served on its own cannot be told from one that was down. Its writes are
  * those of a split, so a majority waits for them only for START_HIDES.
@@ -140,6 +141,7 @@ struct start_question {
     bool has_met;     /* another node's state has arrived, or it needs none */
     bool is_locked_out;
     bool serves;
+    bool stops;
     bool is_marked;    /* the doubtful records are hidden */
     bool is_comparing; /* it has yet to compare the keys above level one */
     bool was_hidden;   /* by the last answer, above level one */

@@ -222,6 +222,7 @@ membership_start_question(const struct membership *c, usec_t now)
         .has_met = is_alone || c->life->has_met,
         .is_locked_out = membership_is_locked_out(c),
         .serves = membership_may_serve(c),
+        .stops = c->life->stage != STOP_NONE,
         .was_hidden = s->worth[START_LAST][WRITE_LEVEL_ALL] == START_HIDDEN,
         .shows_one = s->shows_one,
         .is_judged = s->is_judged,
