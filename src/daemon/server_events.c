@@ -222,7 +222,11 @@ server_follow_settings(struct server *srv)
         acceptor_follow_settings(&srv->acceptor);
         worker_threads_follow_settings(srv->workers);
     }
-    http_follow_settings(srv->http); /* a witness also follows its cluster */
+    if (srv->requires_login != node_requires_login(n)) { /* that can follow the cluster */
+        srv->requires_login = !srv->requires_login;
+        worker_threads_follow_settings(srv->workers); /* closes connections without a login */
+    }
+    http_follow_settings(srv->http);
     if (config_reload_has_missed(srv->reload) && !ev_is_active(&srv->missed) &&
         !ev_is_pending(&srv->missed)) {
         ev_timer_init(&srv->missed, server_on_missed, 1., 0.);

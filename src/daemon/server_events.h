@@ -39,6 +39,7 @@ struct server {
     struct renewal        *renewal;
     struct known_names     names;
     const char            *users; /* auth_users() when the connections were last checked */
+    bool                   requires_login; /* node_requires_login(), likewise */
     struct member_query   *members;
     struct startup         startup;
     struct loop            loop;

@@ -107,6 +107,22 @@ settings_guards(const struct settings *s)
     return (uint8_t)(GUARD_KNOWN | has | GUARD_WAIVED(waived));
 }
 
+bool
+settings_lacks_users(const struct settings *s)
+{
+    char operators[SETTINGS_TEXT_MAX];
+    bool is_local = true;
+
+    if (settings_text(s, SETTING_operators, operators)[0] == '\0' || !settings_has_cluster(s)) {
+        return false;
+    }
+    if (settings_is_gateway(s) && s->net.unix_socket[0] == '\0') {
+        (void)listen_guards(s, &is_local);
+    }
+    return SETTINGS_LIVE(s->auth.require_login) && !(settings_is_gateway(s) && is_local) &&
+           (settings_guards(s) & (GUARD_LOGIN | GUARD_WAIVED(GUARD_LOGIN))) == 0;
+}
+
 /* True if HTTP requires a certificate, a token or a login. */
 static bool
 http_asks(const struct settings *s, const struct settings_http *http)

@@ -116,17 +116,12 @@ event_report(struct cluster_io *g, const struct membership_event *e)
     }
 }
 
-/* Shows what membership has found out about the seeds and guards. */
+/* Shows what membership has found out about the seeds. */
 static void
 findings_follow(struct cluster_io *g)
 {
     struct node *n = g->config.node;
-    unsigned guards = atomic_load(&n->cluster_guards);
 
-    if (g->guards != guards) {
-        g->guards = guards;
-        worker_threads_follow_settings(g->workers); /* closes connections without a login */
-    }
     n->config.has_unsaved_seeds = g->added != NULL && atomic_load(&n->seeds) != JOIN_OK &&
                                   membership_view(g->membership)->count > 1;
     cluster_io_review_refusal(g);

@@ -47,7 +47,6 @@ struct cluster_io {
     struct cluster_log_reasons reasons;
     struct duplicate_log       duplicates;
     struct sync_log            sync_log;
-    unsigned                   guards; /* node.cluster_guards, as the workers know them */
     bool                       is_up, leaves, has_left, has_exited;
     bool                       is_alone; /* logged; no node has joined since */
     struct addr                refuser; /* that node.refusal names; port 0: none */

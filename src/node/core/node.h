@@ -134,7 +134,7 @@ struct node {
     struct wal_buffer    *wal;
     struct flash         *flash;      /* node/flash/flash.h, or NULL. Owned and set likewise */
     struct auth *_Atomic  auth;       /* the users, or NULL. Owned; set once, at any time */
-    _Atomic unsigned      cluster_guards; /* of a witness: node/session/witness_door.h */
+    _Atomic unsigned      cluster_guards; /* of a witness: node/session/no_users.h */
     _Atomic bool          has_external_users; /* Cyrus SASL has accepted a login: tenant.c */
     struct node_certs     certs;      /* set before workers are created */
     struct node_members   members;    /* likewise */
@@ -268,7 +268,8 @@ bool node_has_key(const struct node *n, uint64_t id);
 static inline bool
 node_requires_login(const struct node *n)
 {
-    return (n->auth != NULL && SETTINGS_LIVE(n->settings->auth.require_login)) ||
+    return (n->auth != NULL ? SETTINGS_LIVE(n->settings->auth.require_login)
+                            : n->rights.has_lost_users) ||
            (n->cluster_guards & GUARD_LOGIN) != 0;
 }
 

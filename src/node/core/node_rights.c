@@ -154,6 +154,7 @@ node_rights_update_locked(struct node *n)
         kept = table_keep(r, &t);
     }
     r->table = kept != NULL ? kept : &grants_nothing;
+    r->has_lost_users = !r->cluster_is_open && settings_lacks_users(n->settings);
 }
 
 static void
@@ -188,6 +189,23 @@ view_settles_pools(const struct view *v)
     return (view_is_serving(v) && (!v->is_gateway || v->terms.rules == 0)) ||
            (cluster_config_is_known(&v->config.values) &&
             cluster_config_rules_digest(&v->config.values) == v->terms.rules);
+}
+
+/* A live node without guards is older than 0.5.0. A dead one may just not have told them. */
+static bool
+view_is_open(const struct view *v)
+{
+    bool has_cluster = false;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        bool is_unknown = (n->info.guards & GUARD_KNOWN) == 0 && n->state >= MEMBER_DEAD;
+
+        if (n->info.weight > 0 && ((n->info.guards & GUARD_LOGIN) != 0 || is_unknown)) {
+            return false;
+        }
+        has_cluster |= n->info.weight > 0 && !cluster_member_is_isolated(&n->info);
+    }
+    return has_cluster;
 }
 
 static void
@@ -237,6 +255,7 @@ node_rights_follow(struct node *n, const struct view *v)
         }
         r->news = v->rights;
         r->knows_pools = r->knows_pools || view_settles_pools(v);
+        r->cluster_is_open = view_is_open(v);
         members_note(r, v);
         node_rights_update_locked(n);
         r->view = v->number;

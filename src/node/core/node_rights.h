@@ -10,6 +10,8 @@
  * - A name that any pools have named is remembered, so it does not become an operator when they
  *   drop it. So are operators, for the case that all members lose that setting, and the login of
  *   other regions, once any member has the setting region.
+ * - A process with operators but without users has probably lost the line auth_file. It admits no
+ *   client, unless it knows that no node of its cluster requires logins.
  *
  * node/core/tenant.h decides for one login. Any thread. Tested in t/cluster/login_rights.py and
  * t/scenarios/rights_edits.py.
@@ -43,10 +45,12 @@ struct node_rights {
     _Atomic(const struct node_rights_table *) table;
     _Atomic uint64_t view;    /* number of the last one that was followed */
     _Atomic bool is_repaired; /* a login that may be a tenant has changed the seeds */
+    _Atomic bool has_lost_users;
     struct node_rights_table *tables;
     struct rights_news news; /* of that view */
     const char *names;
     bool knows_pools, is_revoked, lacks_list, is_isolated;
+    bool cluster_is_open; /* no node of that view requires logins */
 };
 
 /* Follows the node's settings and pools. If out of memory, no login has any right until the next

@@ -25,7 +25,7 @@
 #include "node/session/request_limit.h"
 #include "node/session/rights.h"
 #include "node/session/upload_value.h"
-#include "node/session/witness_door.h"
+#include "node/session/no_users.h"
 #include "node/stats/client_load.h"
 #include "node/stats/hotkeys.h"
 #include "node/stats/metadump.h"
@@ -549,7 +549,7 @@ dispatch_run(struct client *d)
         peer_server_run(d);
         d->worker->indirect += worker_key_commands(d->worker);
     } else if (d->protocol >= CLIENT_TEXT ||
-               (d->worker->node->auth ? login_run(d) : witness_door_run(d))) {
+               (d->worker->node->auth ? login_run(d) : no_users_run(d))) {
         unsigned done = 0;
 
         while (dispatch_is_ready(d) && dispatch_step(d, &done)) {

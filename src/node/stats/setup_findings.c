@@ -104,6 +104,7 @@ rights_check(struct finding_list *l, const struct worker *w)
                         has_older && pools != NULL && pools->tenant_count > 0);
     finding_list_add_if(l, l->is_gateway ? FINDING_gateway_unrestricted : FINDING_node_unrestricted,
                         tenant_is_bypassed(n));
+    finding_list_add_if(l, FINDING_auth_file_missing, n->auth == NULL && n->rights.has_lost_users);
     logins_check(l, n);
     pools_rules_check(l, n->pools.asked);
 }
@@ -127,7 +128,7 @@ guard_check(struct finding_list *l, const struct worker *w, unsigned guard, cons
     unsigned enough = guard | GUARD_WAIVED(guard), guards;
     char other[2 * CLUSTER_NAME_MAX] = "";
     struct gateway_row g;
-    /* A witness without users admits no client. */
+    /* Such a process admits no client. */
     bool is_shut = w->node->auth == NULL && node_requires_login(w->node);
 
     for (size_t at = 0; gateway_next(w, &at, &g, &guards);) {

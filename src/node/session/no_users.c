@@ -1,4 +1,4 @@
-#include "node/session/witness_door.h"
+#include "node/session/no_users.h"
 #include "node/command/execute.h"
 #include "proto/text.h"
 
@@ -12,25 +12,26 @@ is_diagnosis(const struct command *c)
 }
 
 bool
-witness_door_run(struct client *d)
+no_users_run(struct client *d)
 {
-    unsigned guards = d->worker->node->cluster_guards;
+    const struct node *n = d->worker->node;
+    bool is_witness = n->settings->cluster.witness;
     bool is_text = d->protocol == CLIENT_TEXT_LOGIN;
 
-    if ((guards & GUARD_LOGIN) == 0) {
+    if (!node_requires_login(n)) {
         d->protocol = is_text ? CLIENT_TEXT : d->redis ? CLIENT_RESP : CLIENT_BINARY;
         return true;
     }
     while (!d->closing && d->in.rest.len > 0 && !(d->work = !client_has_room(d))) {
         struct command c = { .protocol = d->redis ? PROTO_RESP : PROTO_BINARY };
-        struct reply r = { .code = RPL_WITNESS_SHUT };
+        struct reply r = { .code = is_witness ? RPL_WITNESS_SHUT : RPL_NO_AUTH_FILE };
         size_t used = 0;
 
         if (is_text && text_parse(&(struct text_parser){ 0 }, d->in.rest, &c, &used) == TEXT_MORE &&
             d->in.rest.len <= LINE_MAX_BYTES) {
             break;
         }
-        bool tells = used > 0 && (guards & GUARD_KNOWN) == 0;
+        bool tells = used > 0 && is_witness && (n->cluster_guards & GUARD_KNOWN) == 0;
         bool is_login =
             tells && c.op == OP_SET && slice_is(c.key, "auth") && c.value_len <= LINE_MAX_BYTES;
 
