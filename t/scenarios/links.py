@@ -109,6 +109,23 @@ def node_without_tcp_is_out() -> None:
         c.expect(values, "it returns with all keys")
 
 
+def node_with_a_wrong_address_is_out() -> None:
+    """It reaches all nodes, so it refutes every suspicion.  A cloned machine is like that."""
+    with Machines(3, **NAMED, write_level="all", replicas=3, http="127.0.0.1:0") as c:
+        c.synced()
+        c.kill(2)
+        c.start(2, host="127.0.0.3")
+        c.until(lambda: "most nodes cannot use the data links" in c.node(2).stderr(), "it knows")
+        values = records(b"key")
+        c.all_store([0, 1], values)
+        c.until(lambda: "its setting host" in c.node(0).ctl("status")[1], "status names the cause")
+        c.until(lambda: ask(c.node(2), "GET", "/health")[0] == 503, "its /health fails")
+        c.kill(2)
+        c.start(2)
+        c.synced()
+        c.expect(values, "it returns with the right address")
+
+
 def frozen_seed_is_no_wrong_port() -> None:
     with Machines(2, **NAMED) as c:
         c.synced()
@@ -123,4 +140,4 @@ def frozen_seed_is_no_wrong_port() -> None:
 if __name__ == "__main__":
     run([stop_ends, drain_ends, all_outputs_name_the_link,
          frames_in_a_frozen_relay_are_not_executed, node_without_tcp_is_out,
-         frozen_seed_is_no_wrong_port], sys.argv[1:])
+         node_with_a_wrong_address_is_out, frozen_seed_is_no_wrong_port], sys.argv[1:])

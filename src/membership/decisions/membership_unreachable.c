@@ -16,16 +16,61 @@ struct report {
     usec_t unusable_until; /* of a bad one */
 };
 
+/* A member whose datagrams have come from another address than the one that it advertises. */
+struct sender {
+    node_id id;
+    struct addr addr;
+};
+
+static void
+senders_sweep(struct membership *c)
+{
+    struct sender *s = c->unreachable->senders.items;
+    struct swim_member member;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < c->unreachable->senders.count; i++) {
+        if (swim_member_find(c->swim, s[i].id, &member) &&
+            !membership_addr_is(&member.info->addr, &s[i].addr)) {
+            s[kept++] = s[i];
+        }
+    }
+    c->unreachable->senders.count = kept;
+}
+
+void
+membership_unreachable_on_datagram(struct membership *c, node_id id, const struct addr *from)
+{
+    struct array *all = &c->unreachable->senders;
+    struct sender *s = array_find(all, id, sizeof *s);
+    struct swim_member member;
+
+    if (!swim_member_find(c->swim, id, &member) || membership_addr_is(&member.info->addr, from)) {
+        return;
+    }
+    if (s == NULL) {
+        senders_sweep(c);
+        s = membership_added(c, array_get(all, id, sizeof *s));
+    }
+    if (s != NULL) {
+        s->addr = *from;
+    }
+}
+
 void
 membership_unreachable_tell(struct membership *c, node_id id, bool is_usable)
 {
     struct gossip_message m = { .kind = GOSSIP_LINK, .id = id, .refused = !is_usable };
+    const struct sender *sender = array_find(&c->unreachable->senders, id, sizeof *sender);
 
     /* This also finds a member that was dead when this node first heard of it. */
     for (struct swim_member to = SWIM_OTHERS; swim_member_next(c->swim, &to);) {
         if (to.info->id == id && member_can(to.info, CAN_RELAYS)) {
             m.digest = to.info->nonce;
             membership_send(c, &to.info->addr, &m, 1);
+            if (sender != NULL && !membership_addr_is(&sender->addr, &to.info->addr)) {
+                membership_send(c, &sender->addr, &m, 1);
+            }
             return;
         }
     }

@@ -4,7 +4,8 @@
  * Gossip uses UDP, so a node without TCP refutes every suspicion. Its peers therefore tell the node
  * itself, once a second, that no route to it works, or that its own links fail
  * (node/peer/link_route.h). Only a peer that reaches most other nodes does so, and a fault of the
- * whole network takes no node out.
+ * whole network takes no node out. The reports also go to the address that the node's datagrams
+ * come from, because a node that advertises a wrong address refutes every suspicion too.
  *
  * If most peers say so, the node gives up its keys as for a resync. Then it announces
  * CLUSTER_UNREACHABLE, which all nodes take for its death, and announces nothing more. The others
@@ -17,6 +18,7 @@
 
 struct membership_unreachable {
     struct array reports; /* struct report */
+    struct array senders; /* struct sender */
     usec_t give_up_until; /* end of UNREACHABLE_GIVES_UP */
     usec_t report_until;  /* the first reports of UNREACHABLE_OUT arrive by then */
     usec_t tell_at;       /* when it next repeats why it is dead */
@@ -24,6 +26,8 @@ struct membership_unreachable {
     usec_t late_until;    /* reports may be about a pause until then */
 };
 
+/* Call for each datagram of another node, after SWIM has had it. */
+void membership_unreachable_on_datagram(struct membership *c, node_id id, const struct addr *from);
 /* Sends a member a GOSSIP_LINK. */
 void membership_unreachable_tell(struct membership *c, node_id id, bool is_usable);
 void membership_unreachable_received(struct membership *c, node_id from,

@@ -326,6 +326,9 @@ membership_packet_take(struct membership *c, struct membership_source source, st
     membership_swim_step(c, &ev, now);
     membership_packet_follow_members(c, now);
     membership_majority_received(c, r.header.from, now);
+    if (!state) {
+        membership_unreachable_on_datagram(c, r.header.from, from);
+    }
     packet_rings_take(c, state, &r.header, now);
     return is_vote ? MEMBERSHIP_PACKET_VOTE : MEMBERSHIP_PACKET_TAKEN;
 }

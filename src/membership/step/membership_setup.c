@@ -131,6 +131,7 @@ membership_free(struct membership *c)
     free(c->superseded->deaths.items);
     free(c->majority->heard.items);
     free(c->unreachable->reports.items);
+    free(c->unreachable->senders.items);
     free(c->barrier->confirmed.items);
     free(c->barrier->neighbours.items);
     free(c->out.send.items);

@@ -373,7 +373,11 @@ report_step(struct link *l, usec_t now)
         r->answered_at = l->heard;
     }
     if (!member_is_judged(n)) {
-        r->waits_since = 0;
+        /* A process that advertises a wrong address is suspected again and again, and refutes that
+         * each time. So the wait for a first connection goes on. */
+        bool was_never_reached = n != NULL && l->nonce != n->info.nonce;
+
+        r->waits_since = was_never_reached ? r->waits_since : 0;
         return;
     }
     /* A flood of reconnects starves working links too, and a failover would lose writes. */
