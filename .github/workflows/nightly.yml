@@ -1,4 +1,4 @@
-# Runs the fuzzers, simulators and analyzers for longer than the release check has time for.
+# Runs the fuzzers, simulators, soaks and analyzers for longer than the release check has time for.
 name: nightly
 
 on:
@@ -23,13 +23,16 @@ jobs:
           - sim-disk SIM_SECONDS=3600
           - sim-flash SIM_SECONDS=3600
           - sim-regions SIM_SEEDS=3000
+          - soak-unattended
           - model
           - analyze
     container:
       # `make analyze` fails only on the findings of GCC 16 and of Debian 12's cppcheck.
       image: debian:bookworm
-      # LeakSanitizer traces the fuzzer's threads.
-      options: --init --cap-add SYS_PTRACE
+      # LeakSanitizer traces the fuzzer's threads.  The soak needs namespaces and FUSE.
+      options: >-
+        --init
+        ${{ matrix.goal == 'soak-unattended' && '--privileged' || '--cap-add SYS_PTRACE' }}
     steps:
       - name: Install git, without which the checkout has no history
         run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
@@ -54,4 +57,10 @@ jobs:
           path: |
             build/fuzz/*.log
             build/fuzz/crash
+          retention-days: 14
+      - if: failure() && matrix.goal == 'soak-unattended'
+        uses: actions/upload-artifact@v4
+        with:
+          name: unattended
+          path: build/unattended-logs
           retention-days: 14

@@ -1,5 +1,6 @@
 """Gives each node a network namespace with a firewall.  Needs root, iproute2 and nft."""
 
+import contextlib
 import ctypes
 import os
 import subprocess
@@ -8,9 +9,12 @@ from server import wait_until
 
 
 class Network:
-    """A network of its own for each node, joined by a bridge in one for this process."""
+    """A network of its own for each node, joined by a bridge in one for this process.
 
-    def __init__(self, count):
+    The networks end after so many seconds, even if the test is killed.
+    """
+
+    def __init__(self, count, seconds=1000):
         libc = ctypes.CDLL(None, use_errno=True)
         if libc.unshare(0x40000000) != 0:  # CLONE_NEWNET
             raise OSError(ctypes.get_errno(), "no network namespace")
@@ -19,7 +23,7 @@ class Network:
         self.shell("ip link set lo up", "ip link add name bridge0 type bridge",
                    "ip addr add 10.77.0.100/24 dev bridge0", "ip link set bridge0 up")
         for i, host in enumerate(self.hosts):
-            holder = subprocess.Popen(["unshare", "-n", "--", "sleep", "1000"])
+            holder = subprocess.Popen(["unshare", "-n", "--", "sleep", str(seconds)])
             self.holders.append(holder)
             wait_until(lambda h=holder: os.readlink("/proc/%d/ns/net" % h.pid)
                        != os.readlink("/proc/self/ns/net")
@@ -46,6 +50,28 @@ class Network:
     def inside(self, i, *commands):
         """Commands in the network of a node."""
         self.shell(*(" ".join(self.under(i)) + " " + command for command in commands))
+
+    @contextlib.contextmanager
+    def entered(self, i):
+        """The sockets that this thread creates in the with block are in the network of a node."""
+        def enter(network):
+            if ctypes.CDLL(None, use_errno=True).setns(network.fileno(), 0) != 0:
+                raise OSError(ctypes.get_errno(), "cannot enter a network namespace")
+
+        with open("/proc/thread-self/ns/net", "rb") as former, \
+                open("/proc/%d/ns/net" % self.holders[i].pid, "rb") as wanted:
+            enter(wanted)
+            try:
+                yield
+            finally:
+                enter(former)
+
+    @staticmethod
+    def connect(nodes, is_connected):
+        """The switch passes or drops all packets of these nodes.  Their links stay up."""
+        master = "master bridge0" if is_connected else "nomaster"
+        subprocess.run(["ip", "-batch", "-"], check=True, text=True,
+                       input="".join("link set port%d %s\n" % (i, master) for i in nodes))
 
     def deaf(self, i, others):
         """A node does not hear those any more."""

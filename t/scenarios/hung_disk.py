@@ -23,44 +23,12 @@ import sealed  # noqa: E402
 import tap  # noqa: E402
 import tenants  # noqa: E402
 from cluster import Cluster, Node, poll, states  # noqa: E402
+from file_server import FileServer  # noqa: E402
 from logins import login  # noqa: E402
 from machines import read, records, store  # noqa: E402
 from server import Conn, Server, program_exists, wait_until  # noqa: E402
 
 LARGE = b"v" * 50000
-
-
-class FileServer:
-    """Serves the files of self.export at self.path. As with NFS, the kernel may answer stat()
-    from its cache for some seconds."""
-
-    def __init__(self, cache_seconds: int = 0) -> None:
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="magpie-t-"))
-        self.export, self.path = self.folder / "export", self.folder / "data-0"
-        self.export.mkdir()
-        self.path.mkdir()
-        cache = f"attr_timeout={cache_seconds},entry_timeout={cache_seconds}"
-        self.proc = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "bindfs", "-f", "-o", cache,
-                                      self.export, self.path])
-        wait_until(self.path.is_mount)
-
-    def __enter__(self) -> "FileServer":
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.proc.kill()
-        self.proc.wait()
-        subprocess.run(["umount", "--lazy", self.path], check=True)
-        shutil.rmtree(self.folder)
-
-    @contextlib.contextmanager
-    def hangs(self) -> Iterator[None]:
-        self.proc.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, self.proc.pid, os.WSTOPPED)
-        try:
-            yield
-        finally:
-            self.proc.send_signal(signal.SIGCONT)
 
 
 def state(node: Node) -> str:
