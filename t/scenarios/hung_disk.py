@@ -12,7 +12,6 @@ import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -26,7 +25,7 @@ from cluster import Cluster, Node, poll, states  # noqa: E402
 from file_server import FileServer  # noqa: E402
 from logins import login  # noqa: E402
 from machines import read, records, store  # noqa: E402
-from server import Conn, Server, program_exists, wait_until  # noqa: E402
+from server import Conn, Server, program_exists  # noqa: E402
 
 LARGE = b"v" * 50000
 

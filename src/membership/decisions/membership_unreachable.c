@@ -16,7 +16,7 @@ struct report {
     usec_t unusable_until; /* of a bad one */
 };
 
-/* A member whose datagrams have come from another address than the one that it advertises. */
+/* A member that has sent datagrams from another address than the one that it advertises. */
 struct sender {
     node_id id;
     struct addr addr;

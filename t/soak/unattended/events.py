@@ -107,9 +107,9 @@ class Script:
         for node in self.fleet.nodes:
             self.await_ready(node)
 
-    def pause(self, machines, whose):
+    def pause(self, machines, name):
         seconds = self.chance.uniform(1, LONGEST_PAUSE)
-        self.say(f"the network of {whose} pauses for {seconds:.1f} s")
+        self.say(f"the network of {name} pauses for {seconds:.1f} s")
         indexes = [machine.index for machine in machines]
         self.fleet.network.connect(indexes, False)
         time.sleep(seconds)
@@ -184,7 +184,7 @@ def scale(s):
     time.sleep(RECOPIED_WITHIN)
 
 
-# -- events that cost no key ------------------------------------------------------------------------
+# -- events that cost no key ----------------------------------------------------------------------
 
 
 def pause_gateway(s):
