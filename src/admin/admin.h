@@ -37,6 +37,7 @@ struct admin {
     const char *host;                /* host name of the HTTP listener */
     const char *token;               /* required bearer token; empty: none */
     _Atomic bool logins;             /* true if a user login is required when no token is set */
+    _Atomic bool lacks_users;        /* true if all clients are refused for lack of auth_file */
     bool loopback;                   /* true if HTTP listens on loopback only */
     bool clustered;                  /* true if the node is in a cluster or joining one */
     bool hides_keys;                 /* true with -X, which also covers other nodes' replies */

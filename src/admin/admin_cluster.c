@@ -140,7 +140,8 @@ health_answer(struct call *c, bool needs_copies)
         state = node_state(c->admin, slice_of_buf(&cluster), slice_of_buf(&persist));
         bool has_copies = strcmp(state, "ready") == 0;
         /* All nodes may resync at once and serve meanwhile: a load balancer must keep them. */
-        bool serves = has_copies || strcmp(state, "copying") == 0;
+        bool lacks_users = c->admin->lacks_users;
+        bool serves = (has_copies || strcmp(state, "copying") == 0) && !lacks_users;
         bool is_isolated = serves && stat_rows_says(slice_of_buf(&cluster), "isolated", "yes");
         bool is_ready =
             serves && (!needs_copies || (!is_isolated && node_had_copies(c->admin, has_copies)));
@@ -159,8 +160,12 @@ health_answer(struct call *c, bool needs_copies)
             stat_json_put(&j, "progress",
                           stat_rows_find(slice_of_buf(&persist), "recovery_progress"));
         }
-        put_problem(&j, slice_of_buf(&cluster));
-        put_flash(c, &j);
+        if (lacks_users) {
+            json_put_text(&j, "problem", "operators is set, but auth_file is not");
+        } else {
+            put_problem(&j, slice_of_buf(&cluster));
+            put_flash(c, &j);
+        }
         admin_json_end(c, &j);
     }
     buf_free(&cluster);

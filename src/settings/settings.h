@@ -349,9 +349,9 @@ bool settings_asks_certificates(const struct settings *s);
 bool settings_has_mtls(const struct settings *s);
 /* Returns the GUARD_* bits of types/cluster.h, with those that are waived.  Any thread. */
 uint8_t settings_guards(const struct settings *s);
-/* True if a node or gateway names operators, but would admit all clients without a login.  A
- * gateway with a tenant, or only for its own machine, needs no users.  Any thread. */
-bool settings_lacks_users(const struct settings *s);
+/* True if a node or gateway names operators, so that its clients are meant to log in.  A gateway
+ * with a tenant, or only for its own machine, needs no users.  Any thread. */
+bool settings_needs_users(const struct settings *s);
 /* True if clients are served by UDP.  It stays off where it would bypass client certificates. */
 bool settings_has_udp(const struct settings *s);
 /* Part of settings_check(): the TLS settings are complete, and no listener bypasses required

@@ -107,20 +107,31 @@ settings_guards(const struct settings *s)
     return (uint8_t)(GUARD_KNOWN | has | GUARD_WAIVED(waived));
 }
 
+/* True if other machines cannot use the process, or only with the HTTP token. */
+static bool
+is_private(const struct settings *s)
+{
+    struct settings_http http = settings_http_of(s);
+    bool is_local = true;
+
+    if (s->net.unix_socket[0] == '\0' || s->net.resp_port != 0) {
+        (void)listen_guards(s, &is_local);
+    }
+    return is_local && (!http.is_on || http.is_local || s->admin.http_token[0] != '\0');
+}
+
 bool
-settings_lacks_users(const struct settings *s)
+settings_needs_users(const struct settings *s)
 {
     char operators[SETTINGS_TEXT_MAX];
-    bool is_local = true;
 
     if (settings_text(s, SETTING_operators, operators)[0] == '\0' || !settings_has_cluster(s)) {
         return false;
     }
-    if (settings_is_gateway(s) && s->net.unix_socket[0] == '\0') {
-        (void)listen_guards(s, &is_local);
-    }
-    return SETTINGS_LIVE(s->auth.require_login) && !(settings_is_gateway(s) && is_local) &&
-           (settings_guards(s) & (GUARD_LOGIN | GUARD_WAIVED(GUARD_LOGIN))) == 0;
+    bool is_exempt = (settings_is_gateway(s) && is_private(s)) ||
+                     (settings_guards(s) & GUARD_WAIVED(GUARD_LOGIN)) != 0;
+
+    return SETTINGS_LIVE(s->auth.require_login) && !is_exempt;
 }
 
 /* True if HTTP requires a certificate, a token or a login. */

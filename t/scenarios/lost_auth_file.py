@@ -51,6 +51,8 @@ def node_refuses_clients_until_the_line_is_back():
             "status names the mistake at another node")
         tap.ok(is_shut(node), "it also refuses as a member")
         tap.is_(web.status(node, "GET", "/get/key"), 401, "and in HTTP")
+        tap.is_([web.status(node, "GET", path) for path in ("/health", "/health/ready")],
+                [503, 503], "it stops a rolling update")
         with c.conn() as conn:
             tap.ok(poll(lambda: all(conn.set(b"k%d" % i, b"x") == b"STORED\r\n"
                                     for i in range(50))), "its keys work through the other node")
@@ -58,6 +60,7 @@ def node_refuses_clients_until_the_line_is_back():
         node.proc.send_signal(signal.SIGHUP)
         tap.ok(poll(lambda: node.once(ROOT + b"mg k0\r\n") == b"STORED\r\nHD\r\n"),
                "the line needs no restart")
+        tap.ok(poll(lambda: web.status(node, "GET", "/health/ready") == 200), "it is ready then")
 
 
 def only_a_gateway_for_other_machines_refuses_clients():
@@ -68,10 +71,11 @@ def only_a_gateway_for_other_machines_refuses_clients():
         with Cluster(1, auth_file=write("users", "root:pw\n"), login=ROOT) as c, \
                 c.gateway("--operators=root") as local, \
                 c.gateway("--operators=root", host=address) as remote, \
+                c.gateway("--operators=root", f"--http={address}:0") as with_http, \
                 c.gateway("--operators=root", "--require-login=no", host=address) as optional:
             tap.ok(poll(lambda: serves(local)), "a gateway on loopback needs no users")
             tap.ok(poll(lambda: serves(optional)), "nor does one with require_login=no")
-            tap.ok(is_shut(remote), "any other gateway does")
+            tap.ok(is_shut(remote) and is_shut(with_http), "any other gateway does")
 
 
 def node_follows_its_cluster():
@@ -83,9 +87,18 @@ def node_follows_its_cluster():
             c.node(0).once(ROOT + b"config set require_login=yes\r\n")
             tap.is_(conn.line(), b"", "then it closes its connections")
         tap.ok(is_shut(node), "and refuses new ones")
+        c.node(0).proc.send_signal(signal.SIGUSR1)
+        tap.is_(c.node(0).wait(), 0, "the other node leaves for good")
+        tap.ok(is_shut(node), "that changes nothing")
+
+
+def cluster_of_one_serves():
+    with Cluster(1, operators="root") as c:
+        tap.ok(poll(lambda: serves(c.node(0))), "no other node can require logins")
 
 
 if __name__ == "__main__":
     program_exists()
     tap.run([node_refuses_clients_until_the_line_is_back,
-             only_a_gateway_for_other_machines_refuses_clients, node_follows_its_cluster])
+             only_a_gateway_for_other_machines_refuses_clients, node_follows_its_cluster,
+             cluster_of_one_serves])

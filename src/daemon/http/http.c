@@ -515,6 +515,7 @@ http_follow_settings(struct http *h)
 {
     if (h != NULL) {
         h->admin.logins = node_requires_login(h->config.node);
+        h->admin.lacks_users = node_lacks_users(h->config.node);
     }
 }
 

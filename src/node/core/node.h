@@ -264,12 +264,19 @@ struct cert_chain_entry node_set_chain(struct node *n, enum node_chain which,
 /* True if the key ring has a key with that id. Any thread. */
 bool node_has_key(const struct node *n, uint64_t id);
 
+/* True if the process refuses all clients for lack of auth_file (node_rights.h).  Any thread. */
+static inline bool
+node_lacks_users(const struct node *n)
+{
+    return n->auth == NULL && n->rights.needs_users;
+}
+
 /* True if clients must log in.  Any thread. */
 static inline bool
 node_requires_login(const struct node *n)
 {
     return (n->auth != NULL ? SETTINGS_LIVE(n->settings->auth.require_login)
-                            : n->rights.has_lost_users) ||
+                            : n->rights.needs_users) ||
            (n->cluster_guards & GUARD_LOGIN) != 0;
 }
 

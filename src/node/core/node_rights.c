@@ -154,7 +154,7 @@ node_rights_update_locked(struct node *n)
         kept = table_keep(r, &t);
     }
     r->table = kept != NULL ? kept : &grants_nothing;
-    r->has_lost_users = !r->cluster_is_open && settings_lacks_users(n->settings);
+    r->needs_users = !r->cluster_is_open && settings_needs_users(n->settings);
 }
 
 static void
@@ -191,21 +191,26 @@ view_settles_pools(const struct view *v)
             cluster_config_rules_digest(&v->config.values) == v->terms.rules);
 }
 
-/* A live node without guards is older than 0.5.0. A dead one may just not have told them. */
-static bool
-view_is_open(const struct view *v)
+/* Follows what the other nodes require. A node that is left alone keeps its last answer, and one
+ * that has always been alone is its own cluster. */
+static void
+logins_note(struct node_rights *r, const struct view *v)
 {
-    bool has_cluster = false;
+    bool has_others = false, is_told = false, is_required = false;
 
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        bool is_unknown = (n->info.guards & GUARD_KNOWN) == 0 && n->state >= MEMBER_DEAD;
-
-        if (n->info.weight > 0 && ((n->info.guards & GUARD_LOGIN) != 0 || is_unknown)) {
-            return false;
+        if (n->info.weight > 0 && n - v->node != v->self) {
+            has_others = true;
+            is_told |= n->state < MEMBER_DEAD;
+            is_required |= (n->info.guards & GUARD_LOGIN) != 0;
         }
-        has_cluster |= n->info.weight > 0 && !cluster_member_is_isolated(&n->info);
     }
-    return has_cluster;
+    r->has_met_nodes |= has_others;
+    if (is_told || is_required) {
+        r->cluster_is_open = !is_required;
+    } else if (!r->has_met_nodes) {
+        r->cluster_is_open = !v->is_gateway && v->self != VIEW_NO_NODE && !r->is_isolated;
+    }
 }
 
 static void
@@ -255,8 +260,8 @@ node_rights_follow(struct node *n, const struct view *v)
         }
         r->news = v->rights;
         r->knows_pools = r->knows_pools || view_settles_pools(v);
-        r->cluster_is_open = view_is_open(v);
         members_note(r, v);
+        logins_note(r, v);
         node_rights_update_locked(n);
         r->view = v->number;
     }

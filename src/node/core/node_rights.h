@@ -45,12 +45,13 @@ struct node_rights {
     _Atomic(const struct node_rights_table *) table;
     _Atomic uint64_t view;    /* number of the last one that was followed */
     _Atomic bool is_repaired; /* a login that may be a tenant has changed the seeds */
-    _Atomic bool has_lost_users;
+    _Atomic bool needs_users; /* without them, it admits no client */
     struct node_rights_table *tables;
     struct rights_news news; /* of that view */
     const char *names;
     bool knows_pools, is_revoked, lacks_list, is_isolated;
-    bool cluster_is_open; /* no node of that view requires logins */
+    bool has_met_nodes;   /* a view has had another one */
+    bool cluster_is_open; /* they are known to require no logins */
 };
 
 /* Follows the node's settings and pools. If out of memory, no login has any right until the next

@@ -104,7 +104,7 @@ rights_check(struct finding_list *l, const struct worker *w)
                         has_older && pools != NULL && pools->tenant_count > 0);
     finding_list_add_if(l, l->is_gateway ? FINDING_gateway_unrestricted : FINDING_node_unrestricted,
                         tenant_is_bypassed(n));
-    finding_list_add_if(l, FINDING_auth_file_missing, n->auth == NULL && n->rights.has_lost_users);
+    finding_list_add_if(l, FINDING_auth_file_missing, node_lacks_users(n));
     logins_check(l, n);
     pools_rules_check(l, n->pools.asked);
 }

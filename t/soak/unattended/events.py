@@ -12,7 +12,6 @@ from judge import ABSENT_NODE_WAIT, LEVELS, SERVES_WITHIN, now
 from server import wait_until
 
 READY_WITHIN = 90  # seconds: a minute, and the time to copy
-NOTICED_WITHIN = 15  # seconds until a node reports a dead member or a hung disk
 RECOPIED_WITHIN = 90  # seconds: rereplicate_after, and the time to copy
 LONGEST_PAUSE = 5  # seconds
 
@@ -63,12 +62,14 @@ class Script:
         self.judge.excuse("stale", "one", seconds=SERVES_WITHIN)
         node.lose_power()
 
-    def expect_warning(self, node, finding, what):
+    def expect_finding(self, node, name, subject, since):
+        """The node has to report a failure of the subject within 10 s."""
         def warns():
-            return any(finding in one["name"] and one["level"] != "note"
+            return any(one["name"] == name and subject.host + ":" in one["text"]
                        for one in node.get("/findings")[1].get("findings", []))
 
-        tap.ok(awaited(warns, NOTICED_WITHIN), f"{node.name} reports {what}", node.get("/findings"))
+        tap.ok(awaited(warns, since + SERVES_WITHIN - now()),
+               f"{node.name} reports {name} for {subject.host}", node.get("/findings"))
 
     def replace(self, old):
         self.await_ready(self.boot(self.fleet.create()))
@@ -81,7 +82,6 @@ class Script:
         nodes = self.shuffled_nodes()
         self.sleep(2, 15)
         for started, node in enumerate(nodes, 1):
-            self.judge.excuse("error", "one", seconds=SERVES_WITHIN)
             self.judge.excuse("error", "all", seconds=ABSENT_NODE_WAIT)
             self.boot(node)
             tap.ok(awaited(lambda n=node: n.get("/health")[1].get("state", "recovering") !=
@@ -134,9 +134,9 @@ def reboot_in_turn(s):
 
 
 def crash_one(s):
-    node, witness = s.shuffled_nodes()[:2]
+    node, other = s.shuffled_nodes()[:2]
     s.crash(node)
-    s.expect_warning(witness, "dead", "the death")
+    s.expect_finding(other, "dead", node, now())
     s.sleep(0, 90)
     s.await_ready(s.boot(node))
 
@@ -203,8 +203,9 @@ def stall_disks(s):
     with contextlib.ExitStack() as stack:
         for node in nodes:
             stack.enter_context(node.disk.hangs())
+        since = now()
         for node in nodes:
-            s.expect_warning(node, "disk", "its disk")
+            s.expect_finding(node, "disk_failed", node, since)
         s.sleep(0, 45)
     s.say("the disks work again")
 

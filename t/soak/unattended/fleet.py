@@ -104,6 +104,13 @@ class Fleet(contextlib.ExitStack):
     def __init__(self, options, logs, seconds):
         super().__init__()
         self.logs = logs
+        try:
+            self.build(options, seconds)
+        except BaseException:
+            self.close()
+            raise
+
+    def build(self, options, seconds):
         self.network = Network(ADDRESSES + 2, seconds)
         self.callback(self.network.close)
         self.site = self.enter_context(Site())

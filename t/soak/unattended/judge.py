@@ -14,6 +14,7 @@ now = time.monotonic
 LEVELS = ("one", "all", "quorum")
 SERVES_WITHIN = 10  # seconds; also the longest wait of a request
 ABSENT_NODE_WAIT = 30  # seconds after a start, at the level "all"
+PEER_TIMEOUT = 1  # seconds
 UNLOGGED = 2  # seconds of writes that a crash of all nodes may lose
 
 
@@ -71,6 +72,10 @@ class Judge:
     def fault(self, outcome, level, start, text):
         with self.lock:
             self.faults.append(Fault(outcome, level, start, now(), text))
+
+    def request_failed(self, level, start, text):
+        """An error needs an excuse at its end, not only at the start of its wait."""
+        self.fault("error", level, max(start, now() - PEER_TIMEOUT), text)
 
     def request_ended(self, level, start):
         """A request that has waited too long counts as an error at its end."""

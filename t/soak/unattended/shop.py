@@ -116,7 +116,7 @@ class Shop(contextlib.ExitStack):
         try:
             yield
         except Exception as error:  # the visitor gets an error page
-            self.judge.fault("error", level, start, repr(error))
+            self.judge.request_failed(level, start, repr(error))
         cache.close()  # as Django does after each request
         self.judge.request_ended(level, start)
 
@@ -182,6 +182,8 @@ class Shop(contextlib.ExitStack):
     def use_pages(self, key):
         """Reads and replaces a fragment, and stores new pages, which keep the cache full."""
         self.check("one", key, cache.get(key.name), key.written or now())
+        if key.failed:  # it could not show a later fault
+            key.renew()
         value = random.choice((None, random.getrandbits(48), random.getrandbits(48)))
         with key.writing(value):
             if value is None:
