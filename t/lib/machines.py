@@ -89,6 +89,10 @@ class Machines(Cluster):
             blocked = a in side and b in side and side[a] != side[b]
             self._write(a, _CLOCK.size + self.cluster_ports[b], bytes([blocked * (1 + udp)]))
 
+    def block_tcp(self, source, target):
+        """The connections that one node makes to another one pass nothing, until heal()."""
+        self._write(source, _CLOCK.size + self.cluster_ports[target], bytes([2]))
+
     def drop_udp(self, *deaf):
         """No datagram reaches these nodes, until heal()."""
         for a, b in itertools.product(range(len(self.nodes)), deaf):

@@ -14,7 +14,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from machines import Machines, read, records, run, write  # noqa: E402
+from machines import Machines, read, records, run, store, write  # noqa: E402
 from web import ask  # noqa: E402
 
 NAMED = {"node_id": "node-%d"}
@@ -109,6 +109,20 @@ def node_without_tcp_is_out() -> None:
         c.expect(values, "it returns with all keys")
 
 
+def one_of_two_nodes_behind_a_firewall_is_out() -> None:
+    with Machines(2, **NAMED, write_level="all") as c:
+        c.synced()
+        values = store(c.node(0), records(b"key"))
+        c.block_tcp(0, 1)
+        c.until(lambda: "most nodes cannot use the data links" in c.node(1).stderr(), "it knows")
+        values.update(records(b"new"))
+        c.all_store([0], values)
+        tap.ok("cannot use the data links" not in c.node(0).stderr(), "the other node stays")
+        c.heal()
+        c.synced()
+        c.expect(values, "it returns with all keys")
+
+
 def node_with_a_wrong_address_is_out() -> None:
     """It reaches all nodes, so it refutes every suspicion.  A cloned machine is like that."""
     with Machines(3, **NAMED, write_level="all", replicas=3, http="127.0.0.1:0") as c:
@@ -140,4 +154,5 @@ def frozen_seed_is_no_wrong_port() -> None:
 if __name__ == "__main__":
     run([stop_ends, drain_ends, all_outputs_name_the_link,
          frames_in_a_frozen_relay_are_not_executed, node_without_tcp_is_out,
-         node_with_a_wrong_address_is_out, frozen_seed_is_no_wrong_port], sys.argv[1:])
+         one_of_two_nodes_behind_a_firewall_is_out, node_with_a_wrong_address_is_out,
+         frozen_seed_is_no_wrong_port], sys.argv[1:])

@@ -3,6 +3,7 @@
 #include "membership/gossip/membership_send.h"
 #include "membership/knowledge/membership_life.h"
 #include "membership/repair/membership_anti_entropy.h"
+#include "node/core/node.h"
 
 /* For the profile "lan"; see membership_scale_up(). */
 #define REPORT_LASTS (2500 * USEC_PER_MSEC)
@@ -124,6 +125,18 @@ reports_are_late(struct membership *c, usec_t now)
     return now < u->late_until;
 }
 
+/* True if the reports show that the fault is here. The only peer is believed if this node's own
+ * link to it has worked for longer than a report lasts. Otherwise both nodes would go out when the
+ * link breaks in both directions, or heals. */
+static bool
+reports_blame_self(const struct membership *c, size_t bad, usec_t now)
+{
+    usec_t since = c->node != NULL ? c->node->reaches_peer_since : 0;
+    bool reaches_peer = since != 0 && now - since > 2 * membership_scale_up(c, REPORT_LASTS);
+
+    return (bad > 1 || reaches_peer) && 2 * bad >= swim_alive(c->swim);
+}
+
 /* Gossip passes on only the death of this node. The peers also need its cause to go on reporting.
  * all: also tells those that report already. */
 static void
@@ -161,7 +174,7 @@ membership_unreachable_step(struct membership *c, usec_t now)
 
     switch (c->life->reach) {
     case UNREACHABLE_NO:
-        if (bad > 1 && 2 * bad >= swim_alive(c->swim) && !are_late && c->self.weight > 0 &&
+        if (reports_blame_self(c, bad, now) && !are_late && c->self.weight > 0 &&
             c->self.phase != PHASE_JOINING && c->life->stage == STOP_NONE) {
             membership_life_set_reach(c, UNREACHABLE_GIVES_UP);
             u->give_up_until = now + membership_scale_up(c, GIVE_UP_MAX);

@@ -7,7 +7,8 @@
  * whole network takes no node out. The reports also go to the address that the node's datagrams
  * come from, because a node that advertises a wrong address refutes every suspicion too.
  *
- * If most peers say so, the node gives up its keys as for a resync. Then it announces
+ * If most peers say so, the node gives up its keys as for a resync. So does one of two nodes if its
+ * own link to the other one works, as behind a firewall that blocks new connections. It announces
  * CLUSTER_UNREACHABLE, which all nodes take for its death, and announces nothing more. The others
  * keep dialing it. It returns when most of their reports are good, or if none arrives any more.
  *

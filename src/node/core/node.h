@@ -180,6 +180,7 @@ struct node {
     struct slow_nodes     slow;
     _Atomic unsigned relayed; /* connections: daemon/peer/relay.h */
     _Atomic bool failover_is_near; /* its data links fail: node/peer/link_route.h */
+    _Atomic(usec_t) reaches_peer_since; /* 0 unless it is one of two nodes, and its link works */
     _Atomic(usec_t) unheard_since, paused_until; /* node/peer/network_pause.h */
     _Atomic(usec_t) gateway_heard_at; /* the last ping of a gateway; 0: none */
     struct buffer_budget  buffers;

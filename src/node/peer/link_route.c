@@ -288,18 +288,38 @@ link_route_answered(struct link *l, bool is_cut_off, usec_t now)
     }
 }
 
-bool
-link_route_reaches_most(const struct peers *p, usec_t now)
+/* Both counts include this node. */
+struct reach {
+    unsigned live, reached;
+};
+
+static struct reach
+reach_count(const struct peers *p, usec_t now)
 {
-    unsigned live = 0, reached = 1;
+    struct reach r = { .reached = 1 };
 
     for (unsigned i = 0; i < p->at_count; i++) {
         if (p->worker->view->node[i].state < MEMBER_DEAD) {
-            live++;
-            reached += link_works(p->at[i], now);
+            r.live++;
+            r.reached += link_works(p->at[i], now);
         }
     }
-    return 2 * reached > live;
+    return r;
+}
+
+bool
+link_route_reaches_most(const struct peers *p, usec_t now)
+{
+    struct reach r = reach_count(p, now);
+
+    return 2 * r.reached > r.live;
+}
+
+/* False if the fault may be here. One of two nodes cannot tell, so it leaves that to its peer. */
+static bool
+may_blame_peer(const struct peers *p, usec_t now)
+{
+    return link_route_reaches_most(p, now) || reach_count(p, now).live == 2;
 }
 
 /* True if gossip finds no fault with two or more other nodes, but none of them can be reached. */
@@ -331,6 +351,12 @@ link_route_watch_self(struct peers *p, usec_t now)
 {
     if (p->worker->index != LINK_PING_REPORTER) {
         return;
+    }
+    struct reach reach = reach_count(p, now);
+    _Atomic(usec_t) *since = &p->worker->node->reaches_peer_since;
+
+    if ((reach.live == 2 && reach.reached == 2) != (*since != 0)) {
+        *since = *since != 0 ? 0 : now;
     }
     if (!links_all_fail(p, now)) {
         p->all_fail_since = 0;
@@ -399,7 +425,7 @@ report_step(struct link *l, usec_t now)
     } else if (now - r->waits_since >= patience &&
                (is_silent || (n->serving && r->cut_off_at != 0 &&
                               now - r->cut_off_at >= link_ping_give_up_time(l->peers))) &&
-               link_route_reaches_most(l->peers, now)) { /* else the fault may be here */
+               may_blame_peer(l->peers, now)) {
         report_make(r, EVIDENCE_UNUSABLE, now);
     }
 }

@@ -92,7 +92,8 @@ void link_route_answered(struct link *l, bool is_cut_off, usec_t now);
 /* True if this node and those that answer this worker are most of the live members. */
 bool link_route_reaches_most(const struct peers *p, usec_t now);
 /* Sets the node's failover_is_near while no link works, until the peers have had time to take it
- * out. After that their links have failed too, and it stays. For peers_tick(). */
+ * out. After that their links have failed too, and it stays. Also sets its reaches_peer_since.
+ * For peers_tick(). */
 void link_route_watch_self(struct peers *p, usec_t now);
 /* Gives up a relay that is dead, slow or no longer needed, and makes reports. For peers_tick(). */
 void link_route_step(struct link *l, usec_t now);
