@@ -77,6 +77,10 @@ class Script:
         self.shut_down(old)
         self.fleet.destroy(old)
 
+    def await_copies(self):
+        """A stopped node stays a replica for a while.  A failure meanwhile would be the second."""
+        time.sleep(RECOPIED_WITHIN)
+
     def boot_all(self, errors):
         """errors: the excuse of each level, which began with the first stop."""
         nodes = self.shuffled_nodes()
@@ -157,12 +161,14 @@ def crash_all(s):
 
 def replace_one(s):
     s.replace(s.any_node())
+    s.await_copies()
 
 
 def replace_all(s):
     for node in s.shuffled_nodes():
         s.replace(node)
         s.sleep(5, 15)
+    s.await_copies()
 
 
 def replace_dead(s):
@@ -181,7 +187,7 @@ def scale(s):
     node = s.any_node()
     s.shut_down(node)
     s.fleet.destroy(node)
-    time.sleep(RECOPIED_WITHIN)
+    s.await_copies()
 
 
 # -- events that cost no key ----------------------------------------------------------------------
