@@ -4,14 +4,15 @@
 
 #include <string.h>
 
-#define OVERDUE      (500 * USEC_PER_MSEC) /* without input after a ping: the link is in doubt */
-#define ENDING       (100 * USEC_PER_MSEC) /* after a disconnect, a process may be ending */
-#define PROBE_EVERY  USEC_PER_SEC
-#define SERIES_PAUSE (50 * USEC_PER_MSEC)
-#define PROBES_EXTRA 3u                  /* for which a return waits for the end of large values */
-#define RELAPSE_TIME (30 * USEC_PER_SEC) /* a direct route that fails sooner was not healed */
-#define REPORT_EVERY USEC_PER_SEC
-#define REROUTE_TIME (2 * USEC_PER_SEC) /* for a dial, after a connection is given up */
+#define OVERDUE       (500 * USEC_PER_MSEC) /* without input after a ping: the link is in doubt */
+#define ENDING        (100 * USEC_PER_MSEC) /* after a disconnect, a process may be ending */
+#define PROBE_EVERY   USEC_PER_SEC
+#define SERIES_PAUSE  (50 * USEC_PER_MSEC)
+#define PROBES_EXTRA  3u                  /* for which a return waits for the end of large values */
+#define RELAPSE_TIME  (30 * USEC_PER_SEC) /* a direct route that fails sooner was not healed */
+#define REPORT_EVERY  USEC_PER_SEC
+#define REROUTE_TIME  (2 * USEC_PER_SEC) /* for a dial, after a connection is given up */
+#define SUSPICION_MAX (2 * USEC_PER_SEC) /* that a running node needs to refute one */
 
 static bool
 member_knows_relays(const struct view_node *n)
@@ -400,12 +401,13 @@ report_step(struct link *l, usec_t now)
     }
     if (!member_is_judged(n)) {
         /* A process that advertises a wrong address is suspected again and again, and refutes that
-         * each time. So the wait for a first connection goes on. */
-        bool was_never_reached = n != NULL && l->nonce != n->info.nonce;
+         * at once. So a short suspicion does not end the wait for its first answer. */
+        bool goes_on = r->answered_at < r->waits_since && now - r->judged_at < SUSPICION_MAX;
 
-        r->waits_since = was_never_reached ? r->waits_since : 0;
+        r->waits_since = goes_on ? r->waits_since : 0;
         return;
     }
+    r->judged_at = now;
     /* A flood of reconnects starves working links too, and a failover would lose writes. */
     if (r->waits_since == 0 || r->run != n->info.nonce ||
         (l->peers->worker->node->overload.reconnects_until - now > USEC_PER_SEC &&

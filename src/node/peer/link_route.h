@@ -56,6 +56,7 @@ struct link_route {
     usec_t up_at;       /* of the last connection */
     usec_t answered_at; /* the last input after a hello; 0: none */
     usec_t waits_since; /* since when the peer has to answer; 0: it does not have to */
+    usec_t judged_at;   /* gossip last found no fault with the peer */
     uint64_t run;       /* nonce of that peer */
     usec_t cut_off_at;  /* since when its pongs have PEER_CUT_OFF; 0: they do not */
     usec_t report_at;
