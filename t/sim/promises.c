@@ -178,6 +178,8 @@ kinds_run(struct totals *sum)
         { FAILURES, 10303705, "a replica drains to nodes that are then lost, and returns" },
         { FAILURE_STOP_LOST, 10400209, "drained nodes return, and the last one does not" },
         { FAILURES, 9701290, "a returning node evicts its copy between two repairs" },
+        { FAILURES, 27020279, "the nodes of a zone are back after a long split" },
+        { FAILURES, 27020326, "two replaced owners return, and the later ones do not" },
     };
 
     family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURE_DEVICE_DRAIN, sum);
