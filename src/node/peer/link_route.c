@@ -402,9 +402,10 @@ report_step(struct link *l, usec_t now)
     if (!member_is_judged(n)) {
         /* A process that advertises a wrong address is suspected again and again, and refutes that
          * at once. So a short suspicion does not end the wait for its first answer. */
-        bool goes_on = r->answered_at < r->waits_since && now - r->judged_at < SUSPICION_MAX;
+        bool is_suspected =
+            n != NULL && n->state != MEMBER_ALIVE && now - r->judged_at < SUSPICION_MAX;
 
-        r->waits_since = goes_on ? r->waits_since : 0;
+        r->waits_since = is_suspected && r->answered_at < r->waits_since ? r->waits_since : 0;
         return;
     }
     r->judged_at = now;

@@ -256,6 +256,19 @@ Test(link_route, peer_without_any_route_is_reported_until_it_answers)
     cr_expect(eq(str, reports(2), "oo"));
 }
 
+Test(link_route, only_a_long_suspicion_restarts_the_wait_for_a_first_answer)
+{
+    cr_expect(eq(str, reports(3), "..."));
+    member(1)->state = MEMBER_SUSPECT;
+    cr_expect(eq(str, reports(1), "."));
+    member(1)->state = MEMBER_ALIVE;
+    cr_expect(eq(str, reports(3), ".xx"));
+    member(1)->state = MEMBER_DEAD;
+    cr_expect(eq(str, reports(3), "..."));
+    member(1)->state = MEMBER_ALIVE;
+    cr_expect(eq(str, reports(6), ".....x"));
+}
+
 Test(link_route, silence_during_a_flood_of_reconnects_is_not_held_against_the_peer)
 {
     l->peers->worker->node->overload.reconnects_until = INT64_MAX;
