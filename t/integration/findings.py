@@ -451,8 +451,9 @@ def early_start():
         succeed(c.node(0), "set", "session", "value")
         c.leave(0)
         c.leave(1)
-        node = c.restart(0)
-        shows(node, "behind", seconds=90)
+        with verdicts.page_lock:  # the finding ends by itself, so it cannot queue for the browser
+            node = c.restart(0)
+            shows(node, "behind", seconds=90)
         shows(node, "hidden", gone="behind", seconds=90)
         succeed(node, "forget", f"127.0.0.1:{c.client_ports[1]}")
         shows(node, gone="hidden joining")

@@ -25,7 +25,7 @@ SHOWN = ("document.querySelector('#seen')?.innerText.includes(':') && location.s
 
 seen = set()
 _pages = []
-_page_lock, _tap_lock = threading.Lock(), threading.Lock()
+page_lock, _tap_lock = threading.RLock(), threading.Lock()
 
 
 def status(server):
@@ -45,7 +45,7 @@ def in_metrics(server, query=""):
 
 
 def on_page(server):
-    with _page_lock:
+    with page_lock:
         page, visit = _pages[0], time.monotonic_ns()
         page.go(f"http://127.0.0.1:{port_of(server)}/?{visit}")
         found = page.wait(SHOWN % visit, 20)

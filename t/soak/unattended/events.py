@@ -5,6 +5,7 @@ Its sleeps are the faults themselves, or the pace of such a tool.
 """
 
 import contextlib
+import re
 import time
 
 import tap
@@ -63,14 +64,18 @@ class Script:
         self.judge.excuse("stale", "one", seconds=SERVES_WITHIN)
         node.lose_power()
 
-    def expect_finding(self, node, name, subject, since):
-        """The node has to report a failure of the subject within 10 s."""
+    def expect_finding(self, node, name, subjects):
+        """The node has to report within 10 s that all these nodes have failed."""
+        def covers(text):
+            more = re.search(r" and (\d+) more", text)
+            named = sum(one.host + ":" in text for one in subjects)
+            return named + (int(more[1]) if more else 0) >= len(subjects)
+
         def warns():
-            return any(one["name"] == name and subject.host + ":" in one["text"]
+            return any(one["name"] == name and covers(one["text"])
                        for one in node.get("/findings")[1].get("findings", []))
 
-        tap.ok(awaited(warns, since + SERVES_WITHIN - now()),
-               f"{node.name} reports {name} for {subject.host}", node.get("/findings"))
+        tap.ok(awaited(warns, SERVES_WITHIN), f"{node.name} reports {name}", node.get("/findings"))
 
     def replace(self, old):
         self.await_ready(self.boot(self.fleet.create()))
@@ -142,7 +147,7 @@ def reboot_in_turn(s):
 def crash_one(s):
     node, other = s.shuffled_nodes()[:2]
     s.crash(node)
-    s.expect_finding(other, "dead", node, now())
+    s.expect_finding(other, "dead", [node])
     s.sleep(0, 90)
     s.await_ready(s.boot(node))
 
@@ -211,9 +216,7 @@ def stall_disks(s):
     with contextlib.ExitStack() as stack:
         for node in nodes:
             stack.enter_context(node.disk.hangs())
-        since = now()
-        for node in nodes:
-            s.expect_finding(node, "disk_failed", node, since)
+        s.expect_finding(nodes[0], "disk_failed", nodes)
         s.sleep(0, 45)
     s.say("the disks work again")
 
