@@ -49,16 +49,18 @@ put_nodes(struct json *j, const char *list, struct slice rows, const struct slic
 
 /* -- health ------------------------------------------------------------------------------------ */
 
-/* True if the node is in the ring and resyncs, while it forwards all keys to serving nodes. */
+/* True if the node serves its keys, or resyncs in the ring while it forwards all keys to serving
+ * nodes. An unreachable node may have missed the vote that ends the phase "up". */
 static bool
-node_is_back(struct slice cluster)
+node_serves(struct slice cluster)
 {
     struct listed_member self = member_list_find(cluster, stat_rows_find(cluster, "self"));
+    bool is_back = stat_rows_says(cluster, "phase", "syncing") &&
+                   slice_is(member_list_value(&self, "in_ring"), "yes") &&
+                   !stat_rows_says(cluster, "acting", "0");
 
-    return stat_rows_says(cluster, "phase", "syncing") &&
-           slice_is(member_list_value(&self, "in_ring"), "yes") &&
-           !slice_is(member_list_value(&self, "unreachable"), "yes") &&
-           !stat_rows_says(cluster, "acting", "0");
+    return (stat_rows_says(cluster, "phase", "up") || is_back) &&
+           !slice_is(member_list_value(&self, "unreachable"), "yes");
 }
 
 static const char *
@@ -82,8 +84,7 @@ node_state(const struct admin *a, struct slice cluster, struct slice persist)
     if (stat_rows_says(cluster, "gateway", "yes")) {
         return "joining";
     }
-    return stat_rows_says(cluster, "phase", "up") || node_is_back(cluster) ? "copying"
-                                                                             : "joining";
+    return node_serves(cluster) ? "copying" : "joining";
 }
 
 /* Tells why a gateway cannot serve. */
