@@ -125,7 +125,8 @@ def one_of_two_nodes_behind_a_firewall_is_out() -> None:
 
 def node_with_a_wrong_address_is_out() -> None:
     """It reaches all nodes, so it refutes every suspicion.  A cloned machine is like that."""
-    with Machines(3, **NAMED, write_level="all", replicas=3, http="127.0.0.1:0") as c:
+    with Machines(3, **NAMED, write_level="all", replicas=3, http="127.0.0.1:0",
+                  gossip_profile="lan", peer_timeout="5s") as c:
         c.synced()
         c.kill(2)
         c.start(2, host="127.0.0.3")

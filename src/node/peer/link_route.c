@@ -4,15 +4,14 @@
 
 #include <string.h>
 
-#define OVERDUE       (500 * USEC_PER_MSEC) /* without input after a ping: the link is in doubt */
-#define ENDING        (100 * USEC_PER_MSEC) /* after a disconnect, a process may be ending */
-#define PROBE_EVERY   USEC_PER_SEC
-#define SERIES_PAUSE  (50 * USEC_PER_MSEC)
-#define PROBES_EXTRA  3u                  /* for which a return waits for the end of large values */
-#define RELAPSE_TIME  (30 * USEC_PER_SEC) /* a direct route that fails sooner was not healed */
-#define REPORT_EVERY  USEC_PER_SEC
-#define REROUTE_TIME  (2 * USEC_PER_SEC) /* for a dial, after a connection is given up */
-#define SUSPICION_MAX (2 * USEC_PER_SEC) /* that a running node needs to refute one */
+#define OVERDUE      (500 * USEC_PER_MSEC) /* without input after a ping: the link is in doubt */
+#define ENDING       (100 * USEC_PER_MSEC) /* after a disconnect, a process may be ending */
+#define PROBE_EVERY  USEC_PER_SEC
+#define SERIES_PAUSE (50 * USEC_PER_MSEC)
+#define PROBES_EXTRA 3u                  /* for which a return waits for the end of large values */
+#define RELAPSE_TIME (30 * USEC_PER_SEC) /* a direct route that fails sooner was not healed */
+#define REPORT_EVERY USEC_PER_SEC
+#define REROUTE_TIME (2 * USEC_PER_SEC) /* for a dial, after a connection is given up */
 
 static bool
 member_knows_relays(const struct view_node *n)
@@ -402,8 +401,7 @@ report_step(struct link *l, usec_t now)
     if (!member_is_judged(n)) {
         /* A process that advertises a wrong address is suspected again and again, and refutes that
          * at once. So a short suspicion does not end the wait for its first answer. */
-        bool is_suspected =
-            n != NULL && n->state != MEMBER_ALIVE && now - r->judged_at < SUSPICION_MAX;
+        bool is_suspected = n != NULL && n->state != MEMBER_ALIVE && now - r->judged_at < patience;
 
         r->waits_since = is_suspected && r->answered_at < r->waits_since ? r->waits_since : 0;
         return;

@@ -264,7 +264,7 @@ Test(link_route, only_a_long_suspicion_restarts_the_wait_for_a_first_answer)
     member(1)->state = MEMBER_ALIVE;
     cr_expect(eq(str, reports(3), ".xx"));
     member(1)->state = MEMBER_DEAD;
-    cr_expect(eq(str, reports(3), "..."));
+    cr_expect(eq(str, reports(6), "......"));
     member(1)->state = MEMBER_ALIVE;
     cr_expect(eq(str, reports(6), ".....x"));
 }
