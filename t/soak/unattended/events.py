@@ -14,7 +14,6 @@ from server import wait_until
 
 READY_WITHIN = 90  # seconds: a minute, and the time to copy
 RECOPIED_WITHIN = 90  # seconds: rereplicate_after, and the time to copy
-REJOINS_WITHIN = 5  # seconds: nodes that meet after a full stop fail the absent ones over again
 LONGEST_PAUSE = 5  # seconds
 
 
@@ -92,7 +91,6 @@ class Script:
         nodes = self.shuffled_nodes()
         self.sleep(2, 15)
         for started, node in enumerate(nodes, 1):
-            self.judge.excuse("error", "one", seconds=REJOINS_WITHIN)
             self.judge.excuse("error", "all", seconds=ABSENT_NODE_WAIT)
             self.boot(node)
             tap.ok(awaited(lambda n=node: n.get("/health")[1].get("state", "recovering") !=
