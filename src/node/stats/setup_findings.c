@@ -128,7 +128,7 @@ guard_check(struct finding_list *l, const struct worker *w, unsigned guard, cons
     unsigned enough = guard | GUARD_WAIVED(guard), guards;
     char other[2 * CLUSTER_NAME_MAX] = "";
     struct gateway_row g;
-    /* Such a process admits no client. */
+    /* A process that requires logins but has no users admits no client. */
     bool is_shut = w->node->auth == NULL && node_requires_login(w->node);
 
     for (size_t at = 0; gateway_next(w, &at, &g, &guards);) {
