@@ -181,7 +181,7 @@ page_findings(void)
         "Warning\n\nMost clients are served, but you have to act.",
         "Busy\n\nSomething is under way. Stop no node meanwhile, except to finish an upgrade.",
         ("Note\n\nNothing fails. A healthy cluster may have notes. Those with ‡ are normal for a "
-         "full cache, so JSON has them in `normal_states` instead of `findings`."),
+         "full cache, so `magpiectl status --json` lists them in `normal_states`."),
     };
 
     page_open("Findings", "For operators: all that `magpiectl status`, the dashboard and the "

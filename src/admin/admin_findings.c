@@ -55,7 +55,7 @@ admin_findings(struct call *c)
     if (admin_findings_merge(c, &list)) {
         struct json j = admin_json(c);
 
-        finding_text_json(&list, &j);
+        finding_text_json(&list, false, &j);
         admin_json_end(c, &j);
     }
     finding_list_fini(&list);

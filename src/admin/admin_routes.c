@@ -141,8 +141,7 @@ const struct admin_route admin_routes[] = {
       .for_tenants = true,
       .run = admin_findings,
       .answer = JSON_TYPE,
-      .help = "Returns the health of the cluster, and its findings with cause and remedy. "
-              "normal_states has the notes that a full cache normally has." },
+      .help = "Returns the health of the cluster, and its findings with cause and remedy." },
     { .method = "GET",
       .path = "/pools",
       .for_tenants = true,

@@ -109,26 +109,33 @@ object_put(struct json *j, const struct finding *f)
     json_close(j, '}');
 }
 
-static void
-array_put(struct json *j, const char *name, const struct finding_list *l, bool wants_normal)
+static bool
+is_normal(const struct finding *f)
 {
-    json_open(j, name, '[');
-    for (size_t i = 0; i < l->count; i++) {
-        bool is_normal = (finding_table[l->row[i].id].flags & FINDING_IS_NORMAL) != 0;
+    return (finding_table[f->id].flags & FINDING_IS_NORMAL) != 0;
+}
 
-        if (is_normal == wants_normal) {
+void
+finding_text_json(const struct finding_list *l, bool separates_normal, struct json *j)
+{
+    json_put_text(j, "health", finding_text_health(l));
+    json_open(j, "findings", '[');
+    for (size_t i = 0; i < l->count; i++) {
+        if (!separates_normal || !is_normal(&l->row[i])) {
             object_put(j, &l->row[i]);
         }
     }
     json_close(j, ']');
-}
-
-void
-finding_text_json(const struct finding_list *l, struct json *j)
-{
-    json_put_text(j, "health", finding_text_health(l));
-    array_put(j, "findings", l, false);
-    array_put(j, "normal_states", l, true);
+    if (!separates_normal) {
+        return;
+    }
+    json_open(j, "normal_states", '[');
+    for (size_t i = 0; i < l->count; i++) {
+        if (is_normal(&l->row[i])) {
+            object_put(j, &l->row[i]);
+        }
+    }
+    json_close(j, ']');
 }
 
 /* -- rows -------------------------------------------------------------------------------------- */

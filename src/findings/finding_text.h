@@ -16,9 +16,10 @@ const char *finding_text_line(const struct finding *f, char out[FINDING_TEXT_MAX
 const char *finding_text_label(const struct finding *f);
 /* Returns the worst level of a list, or "ok" if it has only notes. */
 const char *finding_text_health(const struct finding_list *l);
-/* Writes the members "health", "findings" and "normal_states".  Scripts raise an alert if
- * "findings" is not empty, so the rows with FINDING_IS_NORMAL are only in "normal_states". */
-void finding_text_json(const struct finding_list *l, struct json *j);
+/* Writes the members "health" and "findings".  separates_normal: the rows with FINDING_IS_NORMAL go
+ * into a member "normal_states" instead.  Scripts for 0.4.0 need that in "status", where they alert
+ * if "findings" is not empty.  Scripts for 0.5.0 look for such rows in "findings" of /findings. */
+void finding_text_json(const struct finding_list *l, bool separates_normal, struct json *j);
 
 /* Appends the rows "<index>:name" and so on.  Returns false if out of memory. */
 MUST_CHECK bool finding_text_write(const struct finding *f, size_t index, struct buf *out);

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Tests that a healthy, full cache has no findings in JSON, and still says that it is full."""
+"""Tests that a healthy, full cache has no findings in status, and still says that it is full."""
 
 import json
 import os
@@ -14,6 +14,10 @@ from cluster import Node, poll  # noqa: E402
 from server import program_exists  # noqa: E402
 
 
+def names(rows):
+    return {one["name"] for one in rows}
+
+
 def full_cache_has_only_normal_states():
     for limit, name in ("--memory-limit=16m", "full"), ("--max-items=1000", "max_items"):
         with Node(0, limit, "-t", "1", "--http=127.0.0.1:0") as node, node.conn() as conn:
@@ -21,13 +25,12 @@ def full_cache_has_only_normal_states():
                 conn.send(b"set page:%d 0 0 2000 noreply\r\n%s\r\n" % (number, os.urandom(2000)))
             conn.ask(b"mn\r\n")
             tap.ok(poll(lambda: "\nevictions  " in node.ctl("status")[1]), "status has a line")
-            for place, report in (("status", json.loads(node.ctl("status", "--json")[1])),
-                                  ("/findings", web.ask(node, "GET", "/findings")[2])):
-                found = {one["name"] for one in report["findings"]}
-                found -= {"delayed"}  # a busy machine may delay commands
-                tap.is_(found, set(), f"{place} has no finding with {limit}")
-                tap.ok(name in [one["name"] for one in report.get("normal_states", [])],
-                       f"but the normal state {name}", report)
+            report = json.loads(node.ctl("status", "--json")[1])
+            found = names(report["findings"]) - {"delayed"}  # a busy machine may delay commands
+            tap.is_(found, set(), f"status has no finding with {limit}, as in 0.4.0")
+            tap.ok(name in names(report["normal_states"]), f"but the normal state {name}", report)
+            report = web.ask(node, "GET", "/findings")[2]
+            tap.ok(name in names(report["findings"]), "/findings lists it, as in 0.5.0", report)
 
 
 if __name__ == "__main__":

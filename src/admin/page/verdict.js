@@ -14,17 +14,11 @@ function sentence(text, { nodes }) {
     return isName ? text : text[0].toUpperCase() + text.slice(1);
 }
 
-// Joins both lists in the order of findings.def, where only doubtful_setting follows the states.
-function joined({ findings, normal_states: states = [] }) {
-    const isLast = ({ name }) => name === "doubtful_setting";
-    return [...findings.filter((one) => !isLast(one)), ...states, ...findings.filter(isLast)];
-}
-
-// Returns the server's findings and normal states for tell(); at least one.
+// Returns the server's findings for tell(); at least one.
 export function findingsOf(view) {
     const count = view.cluster.alive ?? 1;
     const todo = count > 1 ? `${many(count, "node")}, ${copiesText(view)}.` : null;
-    const found = joined(view.verdict).map(({ name, level, cause, remedy }) => ({
+    const found = view.verdict.findings.map(({ name, level, cause, remedy }) => ({
         name,
         level: TONES[level] ?? "bad",
         what: `${sentence(cause, view)}.`,

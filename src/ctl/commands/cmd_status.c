@@ -245,7 +245,7 @@ status_say(struct member_poll *poll, const struct status *st, struct err_detail 
     }
     if (st->is_magpie) {
         json_put_text(&s.json, "summary", st->summary);
-        finding_text_json(&st->findings, &s.json);
+        finding_text_json(&st->findings, true, &s.json);
     } else {
         json_put_raw(&s.json, "findings", SLICE("[]"));
         json_put_raw(&s.json, "normal_states", SLICE("[]"));
