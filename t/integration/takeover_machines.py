@@ -154,6 +154,21 @@ def move_that_does_nothing_fails_without_a_connected_client(net, c):
         tap.is_(reads(net, APPLICATION, SECOND), (gateway.pid, b"value"), "and moves the client")
 
 
+def rules_that_miss_a_server_on_loopback_fail(_, c):
+    """memcached has another port than the rules, and no client is connected."""
+    with c.gateway("-l", "127.0.0.1", "-p", 11311) as gateway, \
+            Server("-l", "127.0.0.1", "-p", 11212, program=MEMCACHED) as old:
+        assert wait_until(lambda: gateway.ctl("sync-status")[0] == DONE)
+        gateway.ctl("flush")
+        status, _, said = takeover(gateway, old, "--move", MOVE)
+        nft("flush ruleset")
+        tap.ok(status == SPLIT and "127.0.0.1:11212 still leads to the old server" in said,
+               "so the manual's command does not stop memcached", said)
+    with servers(c, "127.0.0.1", "127.0.0.1") as (gateway, old):
+        status, counts, said = takeover(gateway, old, "--move", MOVE)
+        tap.is_((status, counts.get("arrived"), said), (DONE, "probes", ""), "the right port works")
+
+
 def rules_that_are_lost_fail_the_run(net, c):
     with servers(c) as (gateway, old), concurrent.futures.ThreadPoolExecutor(1) as thread:
         write(old, records(b"other", 400, bytes(10000)))
@@ -401,6 +416,7 @@ def main():
         for test in (firewall_decides_as_before, rules_alone_cut_an_old_connection,
                      other_addresses_are_refused, move_that_leaves_clients_out_fails,
                      move_that_does_nothing_fails_without_a_connected_client,
+                     rules_that_miss_a_server_on_loopback_fail,
                      rules_that_are_lost_fail_the_run, large_value_passes_a_narrow_link,
                      local_client_of_root_is_refused_before_the_move, steps_run_as_printed):
             if tap.is_wanted(test):

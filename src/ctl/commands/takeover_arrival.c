@@ -1,6 +1,7 @@
 #include "ctl/commands/takeover_arrival.h"
 #include "ctl/cli/copy_run.h"
 #include "ctl/cli/stat_query.h"
+#include "ctl/commands/takeover_move.h"
 
 #include <string.h>
 #include <sys/fsuid.h>
@@ -16,7 +17,7 @@ struct probes {
     unsigned moved;             /* addresses that lead to the gateway */
     const struct addr *silent;  /* one at which no server answers any more */
     const struct addr *unmoved; /* one that clients use, and that leads to another server */
-    const struct addr *open;    /* one that other machines may use, and that does so */
+    const struct addr *open;    /* one that does so, although the move has to cover it */
 };
 
 static err_t
@@ -120,6 +121,13 @@ is_used(const struct takeover_arrival *a, const struct addr *address)
     return a->is_resumed && !addr_is_loopback(address);
 }
 
+/* A command of the operator's own may only switch a load balancer, and leave loopback alone. */
+static bool
+move_covers(const struct takeover_arrival *a, const struct addr *address)
+{
+    return !addr_is_loopback(address) || takeover_move_uses_rules(a->call->move);
+}
+
 static struct probes
 probes_run(const struct takeover_arrival *a)
 {
@@ -134,7 +142,7 @@ probes_run(const struct takeover_arrival *a)
             found.moved++;
         } else if (is_used(a, one)) {
             found.unmoved = one;
-        } else if (!addr_is_loopback(one)) {
+        } else if (move_covers(a, one)) {
             found.open = one;
         }
     }
@@ -192,8 +200,9 @@ takeover_arrival_await(struct takeover_arrival *a, struct err_detail *d)
     struct takeover_traffic old, later;
     err_t e = traffic_ask(a->old, &old, d);
     struct probes probes = probes_run(a);
-    bool had_clients = a->sockets->used.count > 0 || probes.silent != NULL ||
-                       (probes.open != NULL && old.commands > 0);
+    bool has_missed =
+        probes.open != NULL && (old.commands > 0 || takeover_move_uses_rules(a->call->move));
+    bool had_clients = a->sockets->used.count > 0 || probes.silent != NULL || has_missed;
     bool needs_commands = a->was_busy || (had_clients && probes.moved == 0);
     usec_t end = clock_now() + (needs_commands ? WAIT_SECONDS * USEC_PER_SEC : pause_of(&old));
 

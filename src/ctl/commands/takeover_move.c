@@ -5,6 +5,7 @@
 #include "ctl/commands/takeover_sockets.h"
 
 #include <signal.h>
+#include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -36,6 +37,12 @@ takeover_move_writes(struct text_client *l, uint64_t *ret, struct err_detail *d)
            copy_run_writes(stat_query_of(&rows));
     buf_free(&rows);
     return e;
+}
+
+bool
+takeover_move_uses_rules(const char *command)
+{
+    return strstr(command, "takeover.sh") || strstr(command, "takeover.nft");
 }
 
 /* The move may cut the link. A server that does not answer on a new one may have got writes. */

@@ -8,6 +8,8 @@
 #pragma once
 #include "ctl/cli/subcommand.h"
 
+/* True if the command of --move loads the rules of contrib/takeover.nft. */
+bool takeover_move_uses_rules(const char *command);
 /* Gets a number that changes with each write to the server, and with its restart. */
 MUST_CHECK err_t takeover_move_writes(struct text_client *l, uint64_t *ret, struct err_detail *d);
 /* Runs c->move, and then closes the old server's connections: takeover_clients_close(). Sets

@@ -1,6 +1,7 @@
 #include "ctl/commands/takeover_plan.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/stat_query.h"
+#include "ctl/commands/takeover_move.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -228,7 +229,7 @@ staying_judge(struct takeover_plan *p, const char *move)
     if (s->staying == 0) {
         return;
     }
-    if (!move || strstr(move, "takeover.sh") || strstr(move, "takeover.nft")) {
+    if (!move || takeover_move_uses_rules(move)) {
         refuse(p,
                "takeover.nft does not move %u clients, such as %s: they run as root, or use "
                "another port or a Unix socket; stop or change them, or give --move a command of "
