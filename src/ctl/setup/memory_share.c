@@ -28,9 +28,8 @@ text_read(const char *folder, const char *name, char room[FILE_BYTES])
     return slice_of(room, len);
 }
 
-/* Returns the number after the label at the start of a line, or 0. */
-static uint64_t
-number_find(struct slice text, const char *label)
+uint64_t
+memory_share_number(struct slice text, const char *label)
 {
     while (text.len > 0) {
         struct slice line = slice_take(&text, '\n');
@@ -44,18 +43,17 @@ number_find(struct slice text, const char *label)
     return 0;
 }
 
-/* Returns memcached's -m. A NUL ends each argument. */
-static uint64_t
-limit_find(struct slice arguments)
+uint64_t
+memory_share_limit(struct slice arguments)
 {
     uint64_t mib = MEMCACHED_MIB;
 
     while (arguments.len > 0) {
         struct slice word = slice_take(&arguments, '\0');
         bool has_own_word = slice_is_listed(word, "-m --memory-limit", ' ');
-        uint64_t given = has_own_word
-                             ? number_find(slice_take(&arguments, '\0'), "")
-                             : number_find(word, "-m") + number_find(word, "--memory-limit=");
+        uint64_t given = has_own_word ? memory_share_number(slice_take(&arguments, '\0'), "")
+                                      : memory_share_number(word, "-m") +
+                                            memory_share_number(word, "--memory-limit=");
 
         mib = given > 0 ? given : mib;
     }
@@ -75,9 +73,10 @@ memcached_mib(const char *root)
     for (const struct dirent *one; all && (one = readdir(all)) != NULL;) {
         snprintf(folder, sizeof folder, "%s/%s", proc, one->d_name);
         if (slice_is(text_read(folder, "comm", room), "memcached\n")) {
-            uint64_t resident = number_find(text_read(folder, "status", room), "VmRSS:") / 1024;
+            uint64_t resident =
+                memory_share_number(text_read(folder, "status", room), "VmRSS:") / 1024;
 
-            sum += num_max_u64(resident, limit_find(text_read(folder, "cmdline", room)));
+            sum += num_max_u64(resident, memory_share_limit(text_read(folder, "cmdline", room)));
         }
     }
     if (all) {
@@ -93,10 +92,10 @@ machine_mib(const char *root)
     static const char *const limits[] = { "sys/fs/cgroup/memory.max",
                                           "sys/fs/cgroup/memory/memory.limit_in_bytes" };
     char room[FILE_BYTES];
-    uint64_t mib = number_find(text_read(root, "proc/meminfo", room), "MemTotal:") / 1024;
+    uint64_t mib = memory_share_number(text_read(root, "proc/meminfo", room), "MemTotal:") / 1024;
 
     for (size_t i = 0; i < sizeof limits / sizeof *limits; i++) {
-        uint64_t limit = number_find(text_read(root, limits[i], room), "") >> MIB_SHIFT;
+        uint64_t limit = memory_share_number(text_read(root, limits[i], room), "") >> MIB_SHIFT;
 
         mib = limit > 0 ? num_min_u64(mib, limit) : mib;
     }
