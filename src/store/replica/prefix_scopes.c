@@ -83,9 +83,17 @@ scope_includes(const struct prefix_scope *scope, struct slice key)
     return includes;
 }
 
-struct prefix_scope *
-prefix_scopes_find(const struct prefix_scopes *all, struct slice key, uint64_t version,
-                   uint64_t since)
+/* True if the scope stands for a flush_all of the pool with that shortest key. */
+static bool
+scope_is_flush(const struct prefix_scope *scope, struct slice pool)
+{
+    return LOAD(scope->entry[0]) != KEY_SCOPE_NO_FLUSH && scope_includes(scope, pool);
+}
+
+/* As prefix_scopes_find(). Skips the flushes of a pool, unless `pool` is NULL. */
+static struct prefix_scope *
+killer_find(const struct prefix_scopes *all, struct slice key, uint64_t version, uint64_t since,
+            const struct slice *pool)
 {
     for (uint32_t i = 0, count = LOAD(all->count); i < count; i++) {
         if (LOAD(all->number[i]) <= since) {
@@ -94,29 +102,28 @@ prefix_scopes_find(const struct prefix_scopes *all, struct slice key, uint64_t v
         struct prefix_scope *scope = all->scope[i];
         uint32_t reuses = LOAD(scope->reuses);
 
-        if (version <= LOAD(scope->version) && scope_includes(scope, key) &&
-            LOAD(scope->reuses) == reuses) {
+        if (version > LOAD(scope->version) || !scope_includes(scope, key)) {
+            continue;
+        }
+        if ((pool == NULL || !scope_is_flush(scope, *pool)) && LOAD(scope->reuses) == reuses) {
             return scope;
         }
     }
     return NULL;
 }
 
+struct prefix_scope *
+prefix_scopes_find(const struct prefix_scopes *all, struct slice key, uint64_t version,
+                   uint64_t since)
+{
+    return killer_find(all, key, version, since, NULL);
+}
+
 bool
 prefix_scopes_delete(const struct prefix_scopes *all, struct slice key, struct slice pool,
                      uint64_t version)
 {
-    for (uint32_t i = 0, count = LOAD(all->count); i < count; i++) {
-        const struct prefix_scope *scope = LOAD(all->number[i]) != 0 ? all->scope[i] : NULL;
-        uint32_t reuses = scope != NULL ? LOAD(scope->reuses) : 0;
-
-        if (scope != NULL && version <= LOAD(scope->version) && scope_includes(scope, key) &&
-            (LOAD(scope->entry[0]) == KEY_SCOPE_NO_FLUSH || !scope_includes(scope, pool)) &&
-            LOAD(scope->reuses) == reuses) {
-            return true;
-        }
-    }
-    return false;
+    return killer_find(all, key, version, 0, &pool) != NULL;
 }
 
 /* -- slots; flush_lock is held ----------------------------------------------------------------- */
