@@ -26,12 +26,16 @@ MARKUP = """import("./page/regions.js").then(({ Regions }) => {
 
 
 def table_follows_the_worst_node():
-    with Regions("eu", "us", nodes=2, http="127.0.0.1:0", node_id="n%d") as r, \
-            browser.Browser() as page:
+    with Regions("eu", "us", nodes=2, http="127.0.0.1:0", node_id="n%d",
+                 region_flush="no") as r, browser.Browser() as page:
         nodes = r["eu"].running()
         page.size(1280, 900)
         page.go(f"http://127.0.0.1:{port_of(nodes[0])}/")
         tap.ok(page.wait(rf"/us\s+in sync\s+\d\.\d s/.test({TEXT})"), "in sync", page.value(TEXT))
+        r["us"].node(0).once(b"set session:1 0 0 1\r\nx\r\n")
+        nodes[0].once(b"flush_all\r\n")
+        tap.ok(page.wait(f"{TEXT}.includes('behind: its older values miss')"), "a local flush",
+               page.value(TEXT))
         r.cut("eu", "us")
         tap.ok(page.wait(f"{TEXT}.includes('unreachable: ')"), "a cut", page.value(TEXT))
         page.size(390, 800)

@@ -19,11 +19,17 @@ const isDown = ({ state }) => ["dead", "left"].includes(state);
 const holdsKeys = ({ member }) => !member.witness && !(isDown(member) && !member.place);
 const regionsOf = (stats) => new Map(Object.entries(stats ?? {}).filter(([, row]) => row?.state));
 
+function rowOf(name, node) {
+    const row = node.regions.get(name);
+    if (row?.state === "in_sync" && row.flushed_for > 0) {
+        const reason = "its older values miss here, because of a local flush";
+        return { ...row, state: "behind", reason };
+    }
+    return row ?? { state: "unknown", reason: `${node.name} does not report it` };
+}
+
 function sumOf(name, nodes) {
-    const rows = nodes.map(
-        (node) =>
-            node.regions.get(name) ?? { state: "unknown", reason: `${node.name} does not report it` },
-    );
+    const rows = nodes.map((node) => rowOf(name, node));
     const [worst] = [...rows].sort((a, b) => rank(a) - rank(b) || a.percent - b.percent);
     return {
         ...worst,
