@@ -102,8 +102,12 @@ def restart_in_turn(regions: Regions) -> None:
 
 
 def overflow(regions: Regions) -> None:
-    while not all(rows_of(node)["us:queue_full"] == "yes" for node in regions.nodes(["eu"])):
-        write(regions["eu"], keys_of(b"x" * 200, 3000), b"x")
+    """A key is queued only once, so each batch has new ones."""
+    for batch in range(100):
+        if all(rows_of(node)["us:queue_full"] == "yes" for node in regions.nodes(["eu"])):
+            return
+        write(regions["eu"], keys_of(b"x" * 197 + b"%02d:" % batch, 3000), b"x")
+    raise harness.Failed("the queues do not overflow")
 
 
 def return_empty(regions: Regions) -> None:
