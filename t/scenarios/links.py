@@ -123,6 +123,23 @@ def one_of_two_nodes_behind_a_firewall_is_out() -> None:
         c.expect(values, "it returns with all keys")
 
 
+def one_of_two_nodes_without_tcp_between_them_is_out() -> None:
+    def out() -> list[int]:
+        return [i for i in (0, 1) if "cannot use the data links" in c.node(i).stderr()]
+
+    with Machines(2, **NAMED, write_level="all", peer_timeout="3s") as c:
+        c.synced()
+        values = store(c.node(0), records(b"key"))
+        c.cut([0], [1], udp=True)
+        c.until(out, "a node gives way")
+        values.update(records(b"new"))
+        c.all_store([1 - out()[0]], values)
+        c.heal()
+        c.synced()
+        tap.is_(len(out()), 1, "the other node has stayed")
+        c.expect(values, "it returns with all keys")
+
+
 def node_with_a_wrong_address_is_out() -> None:
     """It reaches all nodes, so it refutes every suspicion.  A cloned machine is like that."""
     with Machines(3, **NAMED, write_level="all", replicas=3, http="127.0.0.1:0",
@@ -155,5 +172,6 @@ def frozen_seed_is_no_wrong_port() -> None:
 if __name__ == "__main__":
     run([stop_ends, drain_ends, all_outputs_name_the_link,
          frames_in_a_frozen_relay_are_not_executed, node_without_tcp_is_out,
-         one_of_two_nodes_behind_a_firewall_is_out, node_with_a_wrong_address_is_out,
+         one_of_two_nodes_behind_a_firewall_is_out,
+         one_of_two_nodes_without_tcp_between_them_is_out, node_with_a_wrong_address_is_out,
          frozen_seed_is_no_wrong_port], sys.argv[1:])

@@ -2,8 +2,10 @@
 #include "membership/gossip/membership_members.h"
 #include "membership/gossip/membership_send.h"
 #include "membership/knowledge/membership_life.h"
+#include "membership/knowledge/membership_others.h"
 #include "membership/repair/membership_anti_entropy.h"
 #include "node/core/node.h"
+#include "settings/write_level.h"
 
 /* For the profile "lan"; see membership_scale_up(). */
 #define REPORT_LASTS (2500 * USEC_PER_MSEC)
@@ -15,6 +17,7 @@ struct report {
     node_id from;
     usec_t until;          /* of any report */
     usec_t unusable_until; /* of a bad one */
+    usec_t unusable_since; /* the first of these bad ones */
 };
 
 /* A member that has sent datagrams from another address than the one that it advertises. */
@@ -91,6 +94,7 @@ membership_unreachable_received(struct membership *c, node_id from, const struct
     r = membership_added(c, array_get(&c->unreachable->reports, from, sizeof *r));
     if (r) {
         r->until = now + membership_scale_up(c, REPORT_LASTS);
+        r->unusable_since = now < r->unusable_until ? r->unusable_since : now;
         r->unusable_until = m->refused ? r->until : r->unusable_until;
     }
 }
@@ -125,16 +129,29 @@ reports_are_late(struct membership *c, usec_t now)
     return now < u->late_until;
 }
 
-/* True if the reports show that the fault is here. The only peer is believed if this node's own
- * link to it has worked for longer than a report lasts. Otherwise both nodes would go out when the
- * link breaks in both directions, or heals. */
+/* Chooses the one of two nodes that goes out if the links of both keep failing. Keys at one need
+ * no link, so gateways can go on using both nodes if there are no others. */
+static bool
+self_yields(const struct membership *c, usec_t now)
+{
+    const struct report *r = c->unreachable->reports.items;
+
+    return c->unreachable->reports.count == 1 && write_level_may_exceed_one(c->settings) &&
+           now - r->unusable_since > membership_scale_up(c, REPORT_LASTS) &&
+           membership_others_serve(c) &&
+           !(view_is_serving(c->view) && membership_self_is_lowest(c));
+}
+
+/* True if the reports show that the fault is here. A node that does not yield believes its only
+ * peer if its own link has worked for longer than a report lasts. Otherwise both nodes would go out
+ * when the link breaks in both directions, or heals. */
 static bool
 reports_blame_self(const struct membership *c, size_t bad, usec_t now)
 {
     usec_t since = c->node != NULL ? c->node->reaches_peer_since : 0;
     bool reaches_peer = since != 0 && now - since > 2 * membership_scale_up(c, REPORT_LASTS);
 
-    return (bad > 1 || reaches_peer) && 2 * bad >= swim_alive(c->swim);
+    return (bad > 1 || reaches_peer || self_yields(c, now)) && 2 * bad >= swim_alive(c->swim);
 }
 
 /* Gossip passes on only the death of this node. The peers also need its cause to go on reporting.

@@ -8,7 +8,8 @@
  * come from, because a node that advertises a wrong address refutes every suspicion too.
  *
  * If most peers say so, the node gives up its keys as for a resync. So does one of two nodes if its
- * own link to the other one works, as behind a firewall that blocks new connections. It announces
+ * own link to the other one works, as behind a firewall that blocks new connections. If the links
+ * of both fail, and with them the writes at all, the one with the higher id does. It announces
  * CLUSTER_UNREACHABLE, which all nodes take for its death, and announces nothing more. The others
  * keep dialing it. It returns when most of their reports are good, or if none arrives any more.
  *
