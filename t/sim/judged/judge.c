@@ -404,6 +404,17 @@ may_linger(const struct judge *j, const struct call *open, const struct call *la
     return later == NULL || e == NULL || later->began <= e->healed;
 }
 
+/* True if a node may have taken its keys back before it has those at one. With two replicas, a death
+ * beside a demoted node refuses quorum keys, and these must not wait for the rest. */
+static bool
+may_take_over_early(const struct judge *j, const struct call *c)
+{
+    const struct episode *e = episode_of(j, ends_a_process, c);
+
+    return e != NULL && e->kind == FAILURE_DEMOTED && e->replicas == 2 &&
+           j->scenario->top_level == LEVEL_QUORUM && c->ended >= e->ended;
+}
+
 /* True if a node that answers for the key may have no copy, or cannot read it. */
 static bool
 may_be_out_of_reach(const struct judge *j, const struct call *write, const struct call *c)
@@ -421,7 +432,8 @@ may_be_out_of_reach(const struct judge *j, const struct call *write, const struc
         return true;
     }
     return level == LEVEL_ONE &&
-           episode_find(j, loses_cold_keys, write->began - UNSENT, until) != NULL;
+           (episode_find(j, loses_cold_keys, write->began - UNSENT, until) != NULL ||
+            may_take_over_early(j, c));
 }
 
 /* Returns a write that the call has to find; NULL if it may miss. */
