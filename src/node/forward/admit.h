@@ -24,6 +24,7 @@
 #include "node/core/route.h"
 #include "node/flash/flash_admit.h"
 #include "node/peer/peers.h"
+#include "node/peer/start_wait.h"
 #include "node/replication/quorum.h"
 #include "node/wal/wal_wait.h"
 
@@ -37,7 +38,7 @@ enum admit_check {
     ADMIT_CHECK_AGE = 1 << 5,     /* it was not held up on its way, or the sender must try again */
     ADMIT_CHECK_OWNER = 1 << 6,   /* it runs here and now, or likewise */
     ADMIT_CHECK_ALONE = 1 << 7,   /* a value that is forwarded in chunks travels alone */
-    ADMIT_CHECK_PRIMARY = 1 << 8, /* no ring barrier or lease is pending for its key */
+    ADMIT_CHECK_PRIMARY = 1 << 8, /* no start, ring barrier or lease is pending for its key */
     ADMIT_CHECK_MEMORY = 1 << 9,  /* with flash: its value finds memory without an eviction */
     ADMIT_CHECK_VALUE = 1 << 10,  /* with flash: the value that it changes is in memory */
 };
@@ -143,6 +144,16 @@ admit_from_peer(const struct worker *w, const struct command *c, uint16_t node)
                                .node = node };
 }
 
+static inline __attribute__((always_inline)) bool
+admit_waits_for_primary(const struct worker *w, const struct command *c, uint16_t node)
+{
+    if (node == ROUTE_HERE) {
+        return w->view && route_has_key(c) && quorum_must_wait(w, c);
+    }
+    return __builtin_expect(w->peers && w->now < w->peers->start_wait_until, 0) &&
+           start_wait_holds(w->peers, node);
+}
+
 /* node is the command's route, or ROUTE_UNKNOWN. c->hash must be set if the command has a key. */
 static inline __attribute__((always_inline)) struct admission
 admit_command(struct client *client, const struct command *c, enum admit_origin origin,
@@ -177,14 +188,14 @@ admit_command(struct client *client, const struct command *c, enum admit_origin 
         c->value_len > PEER_INLINE_MAX && admit_waits_for_replies(client)) {
         return block;
     }
-    if (node != ROUTE_HERE) {
-        return (struct admission){ .verdict = ADMIT_FORWARD, .node = node };
-    }
-    if ((checks & ADMIT_CHECK_PRIMARY) && w->view && route_has_key(c) && quorum_must_wait(w, c)) {
+    if ((checks & ADMIT_CHECK_PRIMARY) && admit_waits_for_primary(w, c, node)) {
         if (origin != ADMIT_RETRY) {
             peers_hold(w->peers, client);
         }
         return block;
+    }
+    if (node != ROUTE_HERE) {
+        return (struct admission){ .verdict = ADMIT_FORWARD, .node = node };
     }
     if (origin == ADMIT_CLIENT && __builtin_expect(c->op == OP_STATS, 0) &&
         admit_waits_for_reports(client, c)) {

@@ -11,6 +11,7 @@
 #include "node/forward/retry_order.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
+#include "node/peer/start_wait.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
 #include "node/wal/wal_wait.h"
@@ -200,7 +201,8 @@ redirect_link(const struct worker *w, const struct request *r)
 {
     uint16_t at = r->named != 0 ? view_find(w->view, r->named) : VIEW_NO_NODE;
 
-    if (at == VIEW_NO_NODE || view_node_is_out(&w->view->node[at])) {
+    if (at == VIEW_NO_NODE || view_node_is_out(&w->view->node[at]) ||
+        start_wait_holds(w->peers, at)) {
         return NULL;
     }
     return peers_at(w->peers, at);
@@ -342,7 +344,7 @@ forward_retry_step(struct peers *p, usec_t now)
     p->retrying_at = now + LOOK_EVERY;
     for (; r; r = next) {
         next = r->next;
-        if (network_pause_lasts(p)) {
+        if (network_pause_lasts(p) || start_wait_lasts(p)) {
             r->deadline = overload_renew(r);
         }
         if (!request_may_retry(r, now)) {

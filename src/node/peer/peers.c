@@ -4,6 +4,7 @@
 #include "node/core/worker.h"
 #include "node/peer/link_gateway.h"
 #include "node/peer/link_ping.h"
+#include "node/peer/start_wait.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -98,6 +99,9 @@ peers_link(struct peers *p, const struct view_node *n, struct before *was, usec_
 {
     struct link *l = before_find(was, n->info.id);
 
+    if (was->count > 0 && n->state < MEMBER_DEAD && (!l || l->expected != n->info.nonce)) {
+        start_wait_begin(p, now);
+    }
     if (l && memcmp(&l->addr, &n->info.addr, sizeof l->addr) != 0) {
         l->addr = n->info.addr; /* reconnect to the new address */
         l->is_bad = l->state != LINK_DOWN;
@@ -195,9 +199,6 @@ links_reroute(struct peers *p, const struct view *v, usec_t now)
             l->is_bad |= now - l->heard > LINK_SILENCE; /* closing it retries its requests */
         }
         if (l && p->ring_number != v->ring_number && v->node[i].serving) {
-            /* A majority that has just formed resumes its last ring, and then fails the dead nodes
-             * over again. Requests wait for that, as after a disconnect. */
-            l->lost = l->state != LINK_UP && v->node[i].state >= MEMBER_DEAD ? now : l->lost;
             p->ops->hand_over(l);
         }
     }

@@ -44,6 +44,20 @@ follows_stops(const struct judge *j, const struct episode *e)
            e->began < e[-1].ended + SERIES_PAUSE;
 }
 
+/* Returns the last event after which the call's key has to be served within SERVES. Once keys at
+ * one are served, the start of a further node interrupts only that node's own clients. */
+static usec_t
+event_before(const struct judge *j, const struct episode *e, const struct call *c)
+{
+    const struct machines *m = j->machines;
+    usec_t began = c->door == SCENARIO_GATEWAY ? 0 : m->began_at[c->door];
+
+    if (c->verb >= VERB_PREFIX || judge_level(j, c->key) != LEVEL_ONE || e->wiped != 0) {
+        return m->changed_at;
+    }
+    return began > m->upset_at ? began : m->upset_at;
+}
+
 static bool
 outage_allows_error(const struct judge *j, const struct episode *e, const struct call *c)
 {
@@ -61,7 +75,7 @@ outage_allows_error(const struct judge *j, const struct episode *e, const struct
                          ? m->running & (~e->wiped | scenario_first_seeds(j->scenario))
                          : m->running;
 
-    if (found == 0 || time_of(c) < m->changed_at + SERVES) {
+    if (found == 0 || time_of(c) < event_before(j, e, c) + SERVES) {
         return true;
     }
     if (c->verb >= VERB_PREFIX) {

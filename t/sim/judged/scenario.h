@@ -151,6 +151,8 @@ struct machines {
     unsigned stopped;  /* their last run has got the signal to stop */
     usec_t started_at; /* the last start */
     usec_t changed_at; /* the last start, signal or exit */
+    usec_t upset_at;   /* the same, without the starts beside a running node */
+    usec_t began_at[SCENARIO_MACHINES]; /* of each one's last run */
 };
 
 /* only: the kind of all episodes, or FAILURES for any. changes: each changes settings. Both may

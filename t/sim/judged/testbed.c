@@ -47,7 +47,11 @@ on_started(void *arg, struct host *h)
 {
     struct testbed *t = arg;
 
+    if (h == &t->gateway || t->machines.running == 0) {
+        t->machines.upset_at = t->world.now;
+    }
     if (h != &t->gateway && !scenario_is_witness(t->scenario, h->index)) {
+        t->machines.began_at[h->index] = t->world.now;
         t->machines.running |= 1u << h->index;
     }
     t->machines.stopped &= ~(1u << h->index);
@@ -61,7 +65,7 @@ on_end(void *arg, struct host *h, bool in_peace)
 
     (void)in_peace;
     t->machines.running &= ~(1u << h->index);
-    t->machines.changed_at = t->world.now;
+    t->machines.upset_at = t->machines.changed_at = t->world.now;
 }
 
 /* The run watches only which processes run. */
@@ -404,7 +408,7 @@ void
 testbed_stop(struct testbed *t, unsigned machine)
 {
     t->machines.stopped |= 1u << machine;
-    t->machines.changed_at = t->world.now;
+    t->machines.upset_at = t->machines.changed_at = t->world.now;
     host_leave(&t->host[machine], false);
 }
 

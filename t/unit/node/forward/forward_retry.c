@@ -3,6 +3,7 @@
  * an executed command does not run again.
  */
 #include "node/forward/forward_retry.h"
+#include "cluster/start_plan.h"
 #include "mesh.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
@@ -84,6 +85,15 @@ depose_it(void)
     mesh_wait(&m, 20000);
 }
 
+static void
+pass(usec_t time)
+{
+    for (usec_t step = 100 * USEC_PER_MSEC; time > 0; time -= step) {
+        mesh_wait(&m, step);
+        mesh_pump(&m);
+    }
+}
+
 /* A client sees only a pause when the primary of its key fails. */
 Test(forward_retry, a_command_whose_node_dies_is_answered_by_the_next)
 {
@@ -111,20 +121,40 @@ Test(forward_retry, a_command_whose_node_dies_is_answered_by_the_next)
     }
 }
 
-Test(forward_retry, command_waits_if_a_new_ring_makes_a_dead_node_its_primary_again)
+/* Node 0 has served alone. Then node 2 starts, and the ring names the absent node 1 again. */
+static void
+start_beside_an_absent_primary(void)
 {
+    end();
+    mesh_init(&m, 3, (const char *const[]){ NULL });
+    m.replicas = 2;
+    mesh_settle(&m);
+    mesh_key(&m, 1, "k", 0, key);
+    mesh_client(&m, 0, &d);
     kill_it();
-    m.dead[1] = true;
+    m.dead[1] = m.dead[2] = m.has_left[2] = true;
     depose_it();
-    for (unsigned i = 0; i < 20; i++) {
-        mesh_wait(&m, 100 * USEC_PER_MSEC);
-        mesh_pump(&m);
-    }
+    pass(2 * USEC_PER_SEC);
+    m.dead[2] = m.has_left[2] = false;
     m.place[1] = RING_UP;
     mesh_settle(&m);
     EXPECT_TEXT(say("set", " 0 0 1\r\nx\r\n"), "", "it waits");
+}
+
+Test(forward_retry, command_waits_beyond_peer_timeout_for_the_failover_after_a_start)
+{
+    start_beside_an_absent_primary();
+    pass(3 * USEC_PER_SEC);
+    EXPECT_TEXT(answer(), "", "it still waits");
     depose_it();
     EXPECT_TEXT(answer(), "STORED\r\n", "the next primary replies");
+}
+
+Test(forward_retry, wait_after_a_start_ends_without_a_failover)
+{
+    start_beside_an_absent_primary();
+    pass((START_SECONDS + 1) * USEC_PER_SEC);
+    EXPECT_TEXT(answer(), "SERVER_ERROR the owner of the key is not reachable\r\n", "it fails");
 }
 
 /* The node died after it did what was asked, and before it said so: a counter counts once. */
