@@ -142,6 +142,7 @@ struct membership_out {
     uint64_t                          votes_number;
     struct slice                      ring;  /* to save, unless empty; before publishing the view */
     bool                              exits; /* the stop is over, and the process may end */
+    bool                              is_other_installation; /* of the state's sender */
     usec_t                            wake_at;
 };
 

@@ -102,10 +102,26 @@ def seed_of_another_installation_is_refused() -> None:
             tap.is_(alive(node)[0], 1, "the node is alone")
 
 
+def status_names_a_node_of_another_installation() -> None:
+    with Cluster(3, installation="production", wait=False) as c:
+        c.agree()
+        c.kill(2)
+        odd = c.restart(2, installation="prodcution")
+        said = f":{odd.cluster_port} has another value of the setting installation"
+        tap.ok(wait_until(lambda: said in c.node(0).ctl("status")[1], AGREE),
+               "the other nodes name it and the setting", c.node(0).ctl("status")[1])
+        tap.ok(wait_until(lambda: "setting installation" in odd.ctl("status")[1], AGREE),
+               "so does the node", odd.ctl("status")[1])
+        c.kill(2)
+        c.restart(2, installation="production")
+        tap.ok(wait_until(lambda: "refusal" not in c.node(0).cluster(), AGREE), "that ends with it")
+
+
 if __name__ == "__main__":
     program_exists()
     tap.run([stranger_with_a_members_address_and_name_gets_nothing,
              stranger_without_join_stays_alone_until_an_operator_joins_it,
              first_node_without_join_returns_without_its_data,
              names_of_an_operators_join_are_resolved_again,
-             seed_of_another_installation_is_refused])
+             seed_of_another_installation_is_refused,
+             status_names_a_node_of_another_installation])

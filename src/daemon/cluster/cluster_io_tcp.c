@@ -103,6 +103,7 @@ gossip_on_synced(void *arg, bool calls, bool secret, const struct addr *from,
     struct membership_out out;
 
     membership_on_state(g->membership, calls, secret, from, bytes, g->config.loop->now, &out);
+    g->foreigner = calls && out.is_other_installation ? *from : (struct addr){ .port = 0 };
     cluster_io_apply(g, &out);
     if (secret) {
         secret_wipe_stack(); /* it held keys */
@@ -412,6 +413,25 @@ answerer_of(const struct cluster_io *g, const struct cluster_conns_result *r)
     return is_self ? g->self.id : r->end == CLUSTER_CONNS_DONE ? r->hello.from : 0;
 }
 
+/* Notes how a push/pull has ended.  A node of another installation counts as one that refuses. */
+static void
+sync_end(struct cluster_io *g, const struct cluster_conns_result *r, bool is_closed)
+{
+    bool is_foreign =
+        r->end == CLUSTER_CONNS_DONE && memcmp(&r->addr, &g->foreigner, sizeof r->addr) == 0;
+    const char *why = is_foreign ? "has another value of the setting installation" : NULL;
+
+    if (is_closed) {
+        membership_call_refused(g->membership, &r->addr);
+    } else {
+        membership_call_ended(g->membership, &r->addr, is_foreign ? 0 : answerer_of(g, r));
+    }
+    if (is_refused_for_good(r)) {
+        why = cluster_io_failure_text(membership_view(g->membership), r);
+    }
+    refusal_set(g, &r->addr, why);
+}
+
 static void
 gossip_on_ended(void *arg, const struct cluster_conns_result *r)
 {
@@ -423,15 +443,7 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
     struct membership_out out;
 
     if (r->purpose == PEER_SYNC) {
-        if (failed && r->error == ECONNREFUSED) {
-            membership_call_refused(g->membership, &r->addr);
-        } else {
-            membership_call_ended(g->membership, &r->addr, answerer_of(g, r));
-        }
-        refusal_set(g, &r->addr,
-                    is_refused_for_good(r)
-                        ? cluster_io_failure_text(membership_view(g->membership), r)
-                        : NULL);
+        sync_end(g, r, failed && r->error == ECONNREFUSED);
         cluster_io_hurry(g); /* this may run within cluster_io_apply() */
     }
     if (r->end == CLUSTER_CONNS_DONE) {

@@ -336,6 +336,7 @@ membership_identity_admits_state(struct membership *c, const struct membership_c
                     h->identity != GOSSIP_CODEC_IDENTITY_NONE &&
                     membership_identity(c) != GOSSIP_CODEC_IDENTITY_NONE;
 
+    c->out.is_other_installation = is_other;
     if (!is_other && caller->is_awaited &&
         ((!calls && caller_is_early(c, h->from, &s)) || sender_is_remnant(c, h->from, &s, now))) {
         return false;

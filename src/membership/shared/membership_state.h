@@ -31,6 +31,7 @@ struct membership_outbox {
     struct array note; /* struct membership_event */
     struct buf votes;  /* to save */
     usec_t wake_at;    /* of all timers except swim's */
+    bool is_other_installation;
     /* Kept until a step has acted on it. */
     struct array changed; /* node_id: members that SWIM has news of */
     bool has_lost_member; /* one of them is suspected or dead */

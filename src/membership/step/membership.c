@@ -60,6 +60,7 @@ membership_begin(struct membership *c)
     c->out.bytes.len = c->out.votes.len = 0;
     c->out.send.count = c->out.sync.count = c->out.tcp.count = c->out.note.count = 0;
     c->out.wake_at = INT64_MAX;
+    c->out.is_other_installation = false;
     c->is_routine = false;
 }
 
@@ -157,6 +158,7 @@ output_fill(struct membership *c, struct membership_out *out)
         .keys = c->out.keys_new ? gossip_crypto_keyring(c->crypto) : NULL,
         .votes = slice_of(c->out.votes.ptr, c->out.votes.len),
         .votes_number = c->disk->given,
+        .is_other_installation = c->out.is_other_installation,
         .wake_at = c->out.wake_at < c->members->wake_at ? c->out.wake_at : c->members->wake_at,
     };
     c->out.view_given = true;
