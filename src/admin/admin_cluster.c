@@ -162,7 +162,7 @@ health_answer(struct call *c, bool needs_copies)
                           stat_rows_find(slice_of_buf(&persist), "recovery_progress"));
         }
         if (lacks_users) {
-            json_put_text(&j, "problem", "operators is set, but auth_file is not");
+            json_put_text(&j, "problem", "the setting auth_file is missing");
         } else {
             put_problem(&j, slice_of_buf(&cluster));
             put_flash(c, &j);

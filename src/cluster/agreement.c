@@ -47,6 +47,12 @@ absent_counts(const struct view_node *n)
            cluster_config_is_known(&n->info.asks);
 }
 
+bool
+agreement_heeds(const struct view_node *n)
+{
+    return agreement_counts(n) || absent_counts(n);
+}
+
 /* Counts the last request of a dead member that has lost its place. */
 static void
 poll_add_absent(struct poll *p, const struct view *v, uint16_t index)
@@ -169,8 +175,7 @@ agreement_find_asked(const struct view *v, const struct rights_news *const known
         if (n->state < MEMBER_DEAD && n->info.weight > 0) {
             text_add(&r, n->info.operators, known);
         }
-        if (pools != v->config.values.of[CLUSTER_SET_POOLS] &&
-            (agreement_counts(n) || absent_counts(n))) {
+        if (pools != v->config.values.of[CLUSTER_SET_POOLS] && agreement_heeds(n)) {
             text_add(&r, pools, known);
         }
     }

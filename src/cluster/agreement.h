@@ -51,3 +51,6 @@ agreement_counts(const struct view_node *n)
 {
     return n->info.weight > 0 && (n->in_ring || n->in_next);
 }
+
+/* Also true for a dead member that has lost its place: its last request still counts. */
+bool agreement_heeds(const struct view_node *n);

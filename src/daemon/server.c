@@ -194,6 +194,7 @@ server_open_http(struct server *srv, struct err_detail *d)
 static err_t
 server_open_ports(struct server *srv, struct err_detail *d)
 {
+    known_guards_keep_loopback(&srv->guards, srv->settings);
     err_t e = acceptor_open(&srv->acceptor, srv->node, srv->certs, &srv->loop, d);
 
     e = e ? e : udp_open(&srv->udp, srv->node, d);
@@ -365,6 +366,7 @@ server_watch_files(struct server *srv, struct err_detail *d)
 
     keyring_file_limit_waits(peer_auth_keys(srv->peer_auth));
     if (!renewal_start(srv->renewal, &parts) || !known_names_watch(&srv->names, srv->files) ||
+        !known_guards_watch(&srv->guards, srv->node, srv->files) ||
         !memfile_room_watch(&srv->memfile_room, srv->files)) {
         return err_set(d, ERR_NOMEM, "cannot start the thread for files");
     }
@@ -407,6 +409,7 @@ server_start(struct server *srv)
     atomic_store(&srv->node->recovering,
                  srv->persist != NULL || flash_thread_is_loading(srv->flash));
     known_names_load(&srv->names, srv->node);
+    known_guards_keep_logins(&srv->guards, srv->node);
     config.read_pool = flash_thread_pool(srv->flash);
     if (worker_threads_start(&config, &srv->workers, &d) ||
         http_start(srv->http, srv->workers, &d)) {

@@ -185,13 +185,14 @@ server_require_encryption(struct node *n)
     }
 }
 
-/* Saves the known names, and lets the workers close the connections of removed users. */
+/* Saves what is known of logins, and lets the workers close the connections of removed users. */
 static void
 server_follow_logins(struct server *srv)
 {
     const char *users = auth_users(srv->node->auth);
 
     known_names_save(&srv->names, srv->node, srv->files);
+    known_guards_follow(&srv->guards, srv->node, srv->files);
     if (users != srv->users) {
         srv->users = users;
         worker_threads_follow_settings(srv->workers);

@@ -65,3 +65,38 @@ pools_rules_check(struct finding_list *l, const struct pools *p)
         }
     }
 }
+
+/* True if the tenant of asked has a greater right to some key than the same tenant of in_force. */
+static bool
+tenant_gains(const struct pools *in_force, const struct pool_tenant *now, const struct pools *asked,
+             const struct pool_tenant *then)
+{
+    const struct pools *both[] = { in_force, asked };
+    bool gains = then->right[POOLS_DEFAULT] > now->right[POOLS_DEFAULT];
+
+    /* A right changes only at a prefix of one of the tables. */
+    for (unsigned k = 0; k < 2; k++) {
+        for (unsigned i = 0; !gains && i < both[k]->prefix_count; i++) {
+            struct slice key = both[k]->prefix[i].bytes;
+
+            gains = then->right[pools_id_of(asked, key)] > now->right[pools_id_of(in_force, key)];
+        }
+    }
+    return gains;
+}
+
+void
+pools_rules_check_grants(struct finding_list *l, const struct pools *in_force,
+                         const struct pools *asked, const char *cause)
+{
+    for (unsigned i = 0; asked != NULL && i < asked->tenant_count; i++) {
+        const struct pool_tenant *then = &asked->tenant[i];
+        const struct pool_tenant *now = pools_find_tenant(in_force, then->name);
+
+        if (now == NULL || tenant_gains(in_force, now, asked, then)) {
+            finding_list_add(l, FINDING_tenant_waits, 0, "%.*s\t%s\t%s",
+                             FINDING_LIST_ARG(then->name), now ? "its new keys" : "all keys",
+                             cause);
+        }
+    }
+}

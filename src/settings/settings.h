@@ -349,9 +349,15 @@ bool settings_asks_certificates(const struct settings *s);
 bool settings_has_mtls(const struct settings *s);
 /* Returns the GUARD_* bits of types/cluster.h, with those that are waived.  Any thread. */
 uint8_t settings_guards(const struct settings *s);
-/* True if a node or gateway names operators, so that its clients are meant to log in.  A gateway
- * with a tenant, or only for its own machine, needs no users.  Any thread. */
-bool settings_needs_users(const struct settings *s);
+/* True if the memcached and Redis ports are only on loopback or a Unix socket. */
+bool settings_is_local(const struct settings *s);
+/* Returns the setting, listen or http, by which other machines get in without a login, token or
+ * certificate; else NULL.  Any thread. */
+const struct setting *settings_find_open_address(const struct settings *s);
+/* The files of daemon/known_guards.h: their names after a dot, with the port, and their text. */
+#define SETTINGS_HAD_LOGINS   "had_logins-%lld"
+#define SETTINGS_HAD_LOOPBACK "had_loopback-%lld"
+#define SETTINGS_HAD_TEXT     "This file keeps magpied closed if its configuration loses a line.\n"
 /* True if clients are served by UDP.  It stays off where it would bypass client certificates. */
 bool settings_has_udp(const struct settings *s);
 /* Part of settings_check(): the TLS settings are complete, and no listener bypasses required

@@ -107,31 +107,15 @@ settings_guards(const struct settings *s)
     return (uint8_t)(GUARD_KNOWN | has | GUARD_WAIVED(waived));
 }
 
-/* True if other machines cannot use the process, or only with the HTTP token. */
-static bool
-is_private(const struct settings *s)
+bool
+settings_is_local(const struct settings *s)
 {
-    struct settings_http http = settings_http_of(s);
     bool is_local = true;
 
     if (s->net.unix_socket[0] == '\0' || s->net.resp_port != 0) {
         (void)listen_guards(s, &is_local);
     }
-    return is_local && (!http.is_on || http.is_local || s->admin.http_token[0] != '\0');
-}
-
-bool
-settings_needs_users(const struct settings *s)
-{
-    char operators[SETTINGS_TEXT_MAX];
-
-    if (settings_text(s, SETTING_operators, operators)[0] == '\0' || !settings_has_cluster(s)) {
-        return false;
-    }
-    bool is_exempt = (settings_is_gateway(s) && is_private(s)) ||
-                     (settings_guards(s) & GUARD_WAIVED(GUARD_LOGIN)) != 0;
-
-    return SETTINGS_LIVE(s->auth.require_login) && !is_exempt;
+    return is_local;
 }
 
 /* True if HTTP requires a certificate, a token or a login. */
@@ -141,6 +125,20 @@ http_asks(const struct settings *s, const struct settings_http *http)
     return http->tls == SETTINGS_TLS_MUTUAL ||
            (http->tls == SETTINGS_TLS_UNSAID && s->tls.tls_verify >= 2) ||
            s->admin.http_token[0] != '\0' || settings_require_login(s);
+}
+
+const struct setting *
+settings_find_open_address(const struct settings *s)
+{
+    struct settings_http http = settings_http_of(s);
+    bool is_local;
+
+    if (!settings_require_login(s) && !settings_is_local(s) &&
+        (listen_guards(s, &is_local) & GUARD_CERTS) == 0) {
+        return &setting_table[SETTING_listen];
+    }
+    return http.is_on && !http.is_local && !http_asks(s, &http) ? &setting_table[SETTING_http]
+                                                                : NULL;
 }
 
 /* Rejects an unauthenticated listener that would bypass client certificates. */

@@ -57,13 +57,14 @@ class Server:
 
     under is a command that runs the program, such as valgrind, with its options; host is the
     address that it listens on, and is talked to at.  A variable of env that is None is taken away.
-    login is what conn() says first, if clients have to log in.
+    login is what conn() says first, if clients have to log in.  Without binds, its configuration
+    chooses the addresses.
     """
 
     log_wait = DEADLINE  # seconds for logs()
 
     def __init__(self, *args, env=None, tcp=True, unix=None, user=True, program=PROGRAM, under=(),
-                 host="127.0.0.1", login=None):
+                 host="127.0.0.1", login=None, binds=True):
         self.host = host
         self.login = login
         self.dir = tempfile.mkdtemp(prefix="magpie-t-")
@@ -73,7 +74,7 @@ class Server:
         command = [*under, program]
         if user and os.geteuid() == 0:
             command += ["-u", "root"]
-        if tcp and "-l" not in args:
+        if tcp and binds and "-l" not in args:
             command += ["-l", host]
         if tcp and "-p" not in args:
             command += ["-p", "-1"]

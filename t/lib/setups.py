@@ -69,15 +69,16 @@ class Site(contextlib.ExitStack):
         text = (root / "etc/magpie" / name).read_text()
         (root / name).write_text(text.replace("= /", f"= {root}/"))
 
-    def start(self, machine, host=None, *more):
+    def start(self, machine, host=None, *more, **options):
         """Starts a machine's node at its address, or else its gateway, as the unit would."""
         root = self.top / machine
         name = "magpie.conf" if host else "magpied-gateway.conf"
         self.localize(machine, name)
         (root / "var/lib/magpie").mkdir(parents=True, exist_ok=True)
         own = ["-p", self.port, "-m", 64, *PATIENT] if host else ["--weight=0", "--require-join"]
+        state = root / ("var/lib/magpie" if host else "var/lib/magpied-gateway")
         server = Server("--config", root / name, "-t", 1, *own, *more, host=host or "127.0.0.1",
-                        program=self.magpied)
+                        program=self.magpied, env={"STATE_DIRECTORY": str(state)}, **options)
         self.callback(shutil.rmtree, server.dir, ignore_errors=True)
         self.callback(server.kill)  # the last nodes of an orderly stop would wait for a drain
         return server

@@ -246,13 +246,25 @@ profile_install(struct install *in)
     conf_install(in, PROFILE_NAME, source_need(in, PROFILE_NAME), "");
 }
 
+/* Protects the first start against a lost line, as the service does for later ones
+ * (daemon/known_guards.h). Call after keys_install(), which creates the folder. */
+static void
+guard_install(struct install *in, const char *conf_name, const char *path)
+{
+    if (!file_set_get(&in->files, record_name(in, conf_name))) {
+        file_set_put(&in->files, path, SETTINGS_HAD_TEXT, FILE_SET_RECORD);
+    }
+}
+
 /* Installs a node or a witness. host is NULL if it was not given. */
 static void
 member_install(struct install *in, const char *conf, const char *host)
 {
     struct file_set *s = &in->files;
-    enum machine_role role =
-        conf_text_parse(s, "magpie.conf", conf)->cluster.witness ? MACHINE_WITNESS : MACHINE_NODE;
+    const struct settings *set = conf_text_parse(s, "magpie.conf", conf);
+    enum machine_role role = set->cluster.witness ? MACHINE_WITNESS : MACHINE_NODE;
+    const char *guard =
+        file_set_text(s, "var/lib/magpie/." SETTINGS_HAD_LOGINS, (long long)set->net.port);
     struct machines all = { 0 };
 
     machines_parse(&all, s, source_need(in, "machines"));
@@ -276,6 +288,7 @@ member_install(struct install *in, const char *conf, const char *host)
         file_install(in, "node.key", FILE_SET_SERVICE);
         file_install(in, "node.pem", FILE_SET_PUBLIC);
         file_install(in, "users", FILE_SET_SERVICE);
+        guard_install(in, "magpie.conf", guard);
     }
     if (conf_text_value(s, conf, SETTING_pools_file)) {
         file_install(in, "pools", FILE_SET_PUBLIC);
@@ -329,8 +342,8 @@ gateway_install(struct install *in, const char *conf, bool starts)
     const char *node_conf = starts ? file_set_get(s, "etc/magpie/magpie.conf") : NULL;
     const char *earlier = file_set_get(s, record_name(in, "magpied-gateway.conf"));
     const char *keys = file_set_get(s, GATEWAY_KEYS);
+    long long port = conf_text_parse(s, "magpied-gateway.conf", conf)->net.port;
 
-    (void)conf_text_parse(s, "magpied-gateway.conf", conf);
     if (conf_text_value(s, node_conf, SETTING_join)) {
         file_set_fail(s, "--start would stop this machine's node; leave it out");
     }
@@ -346,6 +359,11 @@ gateway_install(struct install *in, const char *conf, bool starts)
         file_set_notify(s,
                         "the gateway has these files already; if it has missed a key rotation, "
                         "the folder is outdated too: " SECRETS_FOLDER_UPDATE ", and install again");
+    }
+    /* A folder of an older init, which has no mark, may lack listen on purpose. */
+    if (strstr(conf, TEAMS_CLUSTER_MARK)) {
+        guard_install(in, "magpied-gateway.conf",
+                      file_set_text(s, "var/lib/magpied-gateway/." SETTINGS_HAD_LOOPBACK, port));
     }
     conf_install(in, "magpied-gateway.conf", conf, PACKAGE_GATEWAY);
 }

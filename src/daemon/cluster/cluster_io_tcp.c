@@ -18,6 +18,7 @@
 #include "node/core/gateway_table.h"
 #include "node/core/node.h"
 #include "node/core/worker.h"
+#include "node/stats/own_findings.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -207,6 +208,9 @@ gossip_on_tenant_greeted(void *arg, const struct peer_hello *h)
     struct cluster_io *g = arg;
     enum peer_verdict verdict = tenant_judge(g, h->tenant);
 
+    if (verdict == PEER_TENANT) {
+        own_findings_note_lockout(g->config.node, h->tenant, g->config.loop->now);
+    }
     if (verdict != PEER_WELCOME) {
         return verdict;
     }

@@ -148,13 +148,15 @@ node_rights_update_locked(struct node *n)
     struct node_rights *r = &n->rights;
     const struct node_rights_table *kept = NULL, *before = r->table;
     struct node_rights_table t;
+    char operators[SETTINGS_TEXT_MAX];
 
     if (table_fill(n, &t) && ((before != NULL && tables_agree(before, &t)) || names_extend(&t))) {
         r->names = t.names;
         kept = table_keep(r, &t);
     }
     r->table = kept != NULL ? kept : &grants_nothing;
-    r->needs_users = !r->cluster_is_open && settings_needs_users(n->settings);
+    r->needs_users = r->had_logins && SETTINGS_LIVE(n->settings->auth.require_login) &&
+                     settings_text(n->settings, SETTING_operators, operators)[0] != '\0';
 }
 
 static void
@@ -175,6 +177,15 @@ node_rights_learn(struct node *n, struct slice names)
     spin_unlock(&n->config.lock);
 }
 
+void
+node_rights_recall_logins(struct node *n)
+{
+    spin_lock(&n->config.lock);
+    n->rights.had_logins = true;
+    node_rights_update_locked(n);
+    spin_unlock(&n->config.lock);
+}
+
 /* -- views ------------------------------------------------------------------------------------- */
 
 /* True if the view has the cluster's pools, or an older release keeps them from being known. */
@@ -189,28 +200,6 @@ view_settles_pools(const struct view *v)
     return (view_is_serving(v) && (!v->is_gateway || v->terms.rules == 0)) ||
            (cluster_config_is_known(&v->config.values) &&
             cluster_config_rules_digest(&v->config.values) == v->terms.rules);
-}
-
-/* Follows what the other nodes require. A node that is left alone keeps its last answer, and one
- * that has always been alone is its own cluster. */
-static void
-logins_note(struct node_rights *r, const struct view *v)
-{
-    bool has_others = false, is_told = false, is_required = false;
-
-    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        if (n->info.weight > 0 && n - v->node != v->self) {
-            has_others = true;
-            is_told |= n->state < MEMBER_DEAD;
-            is_required |= (n->info.guards & GUARD_LOGIN) != 0;
-        }
-    }
-    r->has_met_nodes |= has_others;
-    if (is_told || is_required) {
-        r->cluster_is_open = !is_required;
-    } else if (!r->has_met_nodes) {
-        r->cluster_is_open = !v->is_gateway && v->self != VIEW_NO_NODE && !r->is_isolated;
-    }
 }
 
 static void
@@ -261,7 +250,6 @@ node_rights_follow(struct node *n, const struct view *v)
         r->news = v->rights;
         r->knows_pools = r->knows_pools || view_settles_pools(v);
         members_note(r, v);
-        logins_note(r, v);
         node_rights_update_locked(n);
         r->view = v->number;
     }

@@ -10,8 +10,8 @@
  * - A name that any pools have named is remembered, so it does not become an operator when they
  *   drop it. So are operators, for the case that all members lose that setting, and the login of
  *   other regions, once any member has the setting region.
- * - A process with operators but without users has probably lost the line auth_file. It admits no
- *   client, unless it knows that no node of its cluster requires logins.
+ * - A process that has required logins, and still has operators but no users, has lost the line
+ *   auth_file. It admits no client.
  *
  * node/core/tenant.h decides for one login. Any thread. Tested in t/cluster/login_rights.py and
  * t/scenarios/rights_edits.py.
@@ -50,8 +50,7 @@ struct node_rights {
     struct rights_news news; /* of that view */
     const char *names;
     bool knows_pools, is_revoked, lacks_list, is_isolated;
-    bool has_met_nodes;   /* a view has had another one */
-    bool cluster_is_open; /* they are known to require no logins */
+    bool had_logins; /* an earlier run has required them */
 };
 
 /* Follows the node's settings and pools. If out of memory, no login has any right until the next
@@ -63,4 +62,6 @@ void node_rights_follow(struct node *n, const struct view *v);
 void node_rights_prepare(struct node *n, const struct view *v);
 /* Merges the known names of another process, or of an earlier run. */
 void node_rights_learn(struct node *n, struct slice names);
+/* Notes that an earlier run has required logins. */
+void node_rights_recall_logins(struct node *n);
 void node_rights_fini(struct node *n);

@@ -1,5 +1,5 @@
 /*
- * no_users.h - refuses the clients of a process without users, if its cluster requires logins.
+ * no_users.h - refuses the clients of a process without users, if logins are required.
  *
  * That is a witness without auth_file, or a process that has lost the setting (node_rights.h).
  *
@@ -7,7 +7,7 @@
  * than 0.5.0, or none is known. Clients then get only what "status" and "sync-status" need, after
  * any text login.
  *
- * The worker's thread. Tested in t/cluster/witness_logins.py, t/scenarios/lost_auth_file.py and
+ * The worker's thread. Tested in t/cluster/witness_logins.py, t/scenarios/lost_lines.py and
  * t/release/witness_release.py.
  */
 #pragma once

@@ -23,6 +23,8 @@
 #define THROTTLED_MIN  (3 * USEC_PER_SEC)
 #define EVICTION_LASTS (60 * USEC_PER_SEC)
 #define DROP_LASTS     (60 * USEC_PER_SEC)
+#define LOCKOUT_LASTS  (60 * USEC_PER_SEC)
+#define LOCKOUTS_MAX   4U   /* tenants; a further one replaces the oldest */
 #define EARLY_SECONDS  60   /* as in the alert MagpieEvictsEarly */
 #define FULL           0.95 /* of the memory */
 #define UNKNOWN_BYTES  400  /* room for the rows of that finding */
@@ -31,6 +33,12 @@
 struct lasting {
     uint64_t value;
     usec_t since;
+};
+
+/* The refusal of a tenant's gateway. */
+struct lockout {
+    usec_t until;
+    char tenant[KEYRING_TENANT_MAX + 1];
 };
 
 struct own_findings {
@@ -43,6 +51,7 @@ struct own_findings {
     struct spin lock; /* protects the rest */
     struct lasting ring, evictions, no_memory, rejections, drops;
     struct refused_tenants refused;
+    struct lockout lockout[LOCKOUTS_MAX];
     size_t condition_count;
     struct lasting condition[FINDING_LIST_MAX];
 };
@@ -74,6 +83,25 @@ own_findings_note_refusal(const struct worker *w, struct slice tenant, struct sl
         refused_tenants_note(&o->refused, tenant, key, count, w->now);
         spin_unlock(&o->lock);
     }
+}
+
+void
+own_findings_note_lockout(const struct node *n, const char *tenant, usec_t now)
+{
+    struct own_findings *o = n->findings;
+    struct lockout *slot = o->lockout;
+
+    spin_lock(&o->lock);
+    for (struct lockout *at = o->lockout; at < o->lockout + LOCKOUTS_MAX; at++) {
+        if (strcmp(at->tenant, tenant) == 0) {
+            slot = at;
+            break;
+        }
+        slot = at->until < slot->until ? at : slot;
+    }
+    slot->until = now + LOCKOUT_LASTS;
+    snprintf(slot->tenant, sizeof slot->tenant, "%s", tenant);
+    spin_unlock(&o->lock);
 }
 
 /* -- time -------------------------------------------------------------------------------------- */
@@ -199,6 +227,25 @@ udp_check(struct finding_list *l, const struct worker *w)
                      more);
 }
 
+/* Such a gateway cannot report for itself. */
+static void
+lockouts_check(struct finding_list *l, const struct worker *w)
+{
+    struct own_findings *o = w->node->findings;
+    struct lockout all[LOCKOUTS_MAX];
+
+    spin_lock(&o->lock);
+    memcpy(all, o->lockout, sizeof all);
+    spin_unlock(&o->lock);
+    for (const struct lockout *at = all; at < all + LOCKOUTS_MAX; at++) {
+        struct slice name = slice_of(at->tenant, strlen(at->tenant));
+
+        if (w->now < at->until && !pools_find_tenant(node_rights_table(w->node)->in_force, name)) {
+            finding_list_add(l, FINDING_tenant_locked_out, 0, "%s", at->tenant);
+        }
+    }
+}
+
 /* Adds what only the growth of counters shows. */
 static void
 counters_check(struct finding_list *l, const struct worker *w, struct slice node)
@@ -270,6 +317,7 @@ findings_decide(struct worker *w, char name[CLUSTER_NAME_MAX])
         region_findings_add(&l, w);
         start_findings_add(&l, w);
         udp_check(&l, w);
+        lockouts_check(&l, w);
         finding_list_add_if(&l, FINDING_joining, v == NULL && settings_has_cluster(n->settings));
         for (unsigned id = 0; id < FINDINGS; id++) {
             finding_list_add_if(&l, (enum finding_id)id, n->findings->is_set[id]);

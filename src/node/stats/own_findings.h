@@ -20,6 +20,8 @@ void own_findings_set(const struct node *n, enum finding_id id, bool holds);
 /* Notes refusals of a tenant, of which one was for this key.  The key may be empty. */
 void own_findings_note_refusal(const struct worker *w, struct slice tenant, struct slice key,
                                unsigned count);
+/* Notes that a gateway with this tenant's key was refused, as no pool names it.  Any thread. */
+void own_findings_note_lockout(const struct node *n, const char *tenant, usec_t now);
 /* Calls log() for each finding with FINDING_IS_LOGGED that has begun.  Overwrites w->blob.
  * Worker 0, after a change of the settings, and every OWN_FINDINGS_EVERY unless it sleeps. */
 void own_findings_review(struct worker *w, void (*log)(const char *text));

@@ -1,4 +1,5 @@
 #include "node/stats/setup_findings.h"
+#include "cluster/agreement.h"
 #include "cluster/view.h"
 #include "encoding/stat_rows.h"
 #include "findings/pools_rules.h"
@@ -15,6 +16,7 @@
 #include <stdio.h>
 
 #define RESERVED_MAX 0.85f /* of a node; the rest is for the hash table, and for other keys */
+#define NAMES_BYTES  96U   /* of a list of nodes; two fit into the cause of a finding */
 
 static void
 users_check(struct finding_list *l, const struct node *n, bool names_operators)
@@ -36,38 +38,91 @@ users_check(struct finding_list *l, const struct node *n, bool names_operators)
     }
 }
 
-static void
-tenants_check(struct finding_list *l, const struct node *n, const struct node_rights_table *t)
+/* Names the nodes that ask for one new pools file, and the others.  Returns false if no node does,
+ * or all do. */
+static bool
+dispute_print(const struct view *v, char *out, size_t size)
 {
+    uint32_t in_force = v->config.values.of[CLUSTER_SET_POOLS], first = in_force;
+    char names[2][NAMES_BYTES] = { "", "" }, name[CLUSTER_NAME_MAX];
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        uint32_t asked = n->info.asks.of[CLUSTER_SET_POOLS];
+
+        if (agreement_heeds(n) && cluster_config_is_known(&n->info.asks)) {
+            first = first == in_force ? asked : first;
+            char *list = names[asked == first && asked != in_force];
+
+            finding_list_append(list, NAMES_BYTES, slice_of(", ", list[0] != '\0' ? 2 : 0));
+            finding_list_append(list, NAMES_BYTES,
+                                slice_of(name, strlen(cluster_member_name(&n->info, name))));
+        }
+    }
+    if (names[0][0] == '\0' || names[1][0] == '\0') {
+        return false;
+    }
+    snprintf(out, size, "the new pools_file of %s is not on %s", names[1], names[0]);
+    return true;
+}
+
+/* Reports the tenants that lack rights while the nodes ask for other pools than those in force. */
+static void
+tenants_check(struct finding_list *l, const struct worker *w, const struct node_rights_table *t)
+{
+    char cause[2 * NAMES_BYTES + 40] = "the nodes' pools_file is not in force";
+    bool is_split = w->view != NULL && dispute_print(w->view, cause, sizeof cause);
     bool is_disputed = t->is_revoked;
 
     for (unsigned i = 0; i <= RIGHTS_NEWS_ASKED; i++) {
         is_disputed |= t->asked[i] != NULL;
+        pools_rules_check_grants(l, t->in_force, is_split ? t->asked[i] : NULL, cause);
     }
-    for (unsigned i = 0; is_disputed && i < t->in_force->tenant_count; i++) {
-        if (tenant_is_narrowed(n, t->in_force->tenant[i].name)) {
-            finding_list_add(l, FINDING_tenant_narrowed, 0, "%.*s",
-                             FINDING_LIST_ARG(t->in_force->tenant[i].name));
+    for (unsigned i = 0; is_disputed && t->in_force != NULL && i < t->in_force->tenant_count; i++) {
+        struct slice name = t->in_force->tenant[i].name;
+
+        if (tenant_is_narrowed(w->node, name)) {
+            bool has_none = tenant_state_of(w->node, SLICE(""), name) == TENANT_UNNAMED;
+
+            finding_list_add(l, FINDING_tenant_narrowed, 0, "%.*s\t%s\t%s", FINDING_LIST_ARG(name),
+                             has_none ? " and is refused all keys" : "", cause);
         }
+    }
+}
+
+/* Reports on a gateway that acts as this tenant. */
+static void
+gateway_check(struct finding_list *l, const struct node *n, struct slice tenant)
+{
+    const struct setting *open = settings_find_open_address(n->settings);
+    char address[SETTINGS_TEXT_MAX];
+
+    if (tenant_state_of(n, SLICE(""), tenant) == TENANT_UNNAMED) {
+        finding_list_add(l, FINDING_tenant_unnamed, 0, "%.*s\t", FINDING_LIST_ARG(tenant));
+    } else if (tenant_lacks_prefix(n, tenant, settings_key_prefix(n->settings))) {
+        finding_list_add(l, FINDING_tenant_unnamed, 0, "%.*s\t for the gateway's key_prefix",
+                         FINDING_LIST_ARG(tenant));
+    }
+    if (open != NULL && !node_lacks_users(n)) {
+        (void)settings_print(n->settings, open, address, sizeof address);
+        finding_list_add(l, FINDING_tenant_exposed, 0, "%s = %.100s\t%.*s", open->name,
+                         address[0] != '\0' ? address : "*", FINDING_LIST_ARG(tenant));
     }
 }
 
 /* Reports logins that may have other rights than the operator intends. */
 static void
-logins_check(struct finding_list *l, const struct node *n)
+logins_check(struct finding_list *l, const struct worker *w)
 {
+    const struct node *n = w->node;
     const struct node_rights_table *t = node_rights_table(n);
     struct slice forced = tenant_of_gateway(n), operators = login_names_text(t->operators);
     struct login_name name;
 
-    if (forced.len > 0 && tenant_state_of(n, SLICE(""), forced) == TENANT_UNNAMED) {
-        finding_list_add(l, FINDING_tenant_unnamed, 0, "%.*s\t", FINDING_LIST_ARG(forced));
-    } else if (forced.len > 0 && tenant_lacks_prefix(n, forced, settings_key_prefix(n->settings))) {
-        finding_list_add(l, FINDING_tenant_unnamed, 0, "%.*s\t for the gateway's key_prefix",
-                         FINDING_LIST_ARG(forced));
+    if (forced.len > 0) {
+        gateway_check(l, n, forced);
     }
-    if (t->in_force != NULL && !l->is_gateway) {
-        tenants_check(l, n, t);
+    if (!l->is_gateway) {
+        tenants_check(l, w, t);
     }
     if (n->auth == NULL || t->names == NULL || !t->knows_pools) {
         return;
@@ -105,7 +160,7 @@ rights_check(struct finding_list *l, const struct worker *w)
     finding_list_add_if(l, l->is_gateway ? FINDING_gateway_unrestricted : FINDING_node_unrestricted,
                         tenant_is_bypassed(n));
     finding_list_add_if(l, FINDING_auth_file_missing, node_lacks_users(n));
-    logins_check(l, n);
+    logins_check(l, w);
     pools_rules_check(l, n->pools.asked);
 }
 
