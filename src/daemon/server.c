@@ -389,6 +389,7 @@ server_start(struct server *srv)
         .node = srv->node,
         .files = srv->files,
         .id = cluster_io_id(srv->gossip),
+        .own = &srv->own_id,
         .name = srv->settings->process.node_id,
     };
     struct err_detail d = { "" };

@@ -596,9 +596,36 @@ server_on_evidence(void *arg, node_id id, enum member_evidence what)
     gateway_io_report(srv->gateway, id, what);
 }
 
+static node_id
+server_choose_id(void *arg, const struct member_info *self, bool is_placeholder)
+{
+    struct server *srv = arg;
+
+    return own_id_choose(srv->settings, self, is_placeholder, &srv->own_id);
+}
+
+/* Every part of a process holds its ID. It announces no stop, which would be the other node's. */
+static void
+server_on_id_taken(void *arg, const struct addr *by)
+{
+    struct server *srv = arg;
+    char place[ADDR_TEXT_MAX];
+
+    if (srv->code == 0 && srv->state != SERVER_LEAVING) {
+        log_line(LOG_LEVEL_ERROR,
+                 "cluster: the node at %s has this node's ID; exiting, the next start joins as a "
+                 "new node", addr_print(by, place));
+        srv->own_id.is_given_up = true;
+        srv->code = EX_TEMPFAIL;
+        loop_stop(&srv->loop);
+    }
+}
+
 void
 server_events_bind_cluster(struct server *srv, struct cluster_io_config *c)
 {
+    c->choose_id = server_choose_id;
+    c->id_taken = own_id_can_be_given_up(srv->settings) ? server_on_id_taken : NULL;
     c->up = server_on_up;
     c->shut_out = server_on_shut_out;
     c->changed = server_on_view;

@@ -18,6 +18,7 @@
 #include "daemon/os/startup.h"
 #include "daemon/pause_watch.h"
 #include "daemon/peer/member_query.h"
+#include "daemon/persist/own_id.h"
 #include "daemon/persist/persist.h"
 #include "daemon/watchdog.h"
 #include "net/loop.h"
@@ -53,6 +54,7 @@ struct server {
     struct acceptor        acceptor;
     struct udp             udp;
     struct peer_auth      *peer_auth; /* NULL: other nodes need no keys */
+    struct own_id          own_id;
     struct cluster_io     *gossip; /* NULL: standalone node, or a gateway */
     struct gateway_io     *gateway; /* NULL: it is none */
     struct http           *http;   /* NULL: HTTP is off */

@@ -204,6 +204,16 @@ owner_check(struct vfs *v, bool is_there, uint64_t node, const char *name, struc
     return owner_write(v, node != 0 ? node : owner.node, name[0] != '\0' ? name : owner.name, d);
 }
 
+uint64_t
+datadir_owner(struct vfs *v, bool *ret_is_named)
+{
+    struct owner owner;
+    bool is_read = owner_read(v, &owner, NULL) == ERR_OK;
+
+    *ret_is_named = is_read && owner.name[0] != '\0';
+    return is_read ? owner.node : 0;
+}
+
 err_t
 datadir_renew_owner(struct vfs *v, uint64_t node, const char *name, struct err_detail *d)
 {

@@ -7,6 +7,7 @@
  *     current, or behind       empty; "behind" while the log lacks changes, so data may be stale
  *     facts                    a cluster member's ring entries: daemon/persist/ring_file.h
  *     votes                    its votes, with keys at level quorum: daemon/persist/vote_file.h
+ *     .machine                 where a node without a name last ran: daemon/persist/own_id.h
  *     .running                 remains after a crash: daemon/os/run_marker.h
  *     *.new                    incomplete; removed at the next start
  *     aside-*                  folders of unusable files: quarantine.h
@@ -60,8 +61,10 @@ struct datadir {
  */
 MUST_CHECK err_t datadir_open(struct vfs *v, uint64_t node, const char *name, struct datadir *ret,
                               struct err_detail *d);
-/* Replaces the owner file after ERR_CORRUPT; each file still names its node. Returns ERR_DENIED if
- * no node has used the directory, or ERR_IO. */
+/* Returns the id in the owner file, or 0 if there is none. Needs no lock. */
+uint64_t datadir_owner(struct vfs *v, bool *ret_is_named);
+/* Replaces the owner file, as after ERR_CORRUPT; each file still names its node. Returns ERR_DENIED
+ * if no node has used the directory, or ERR_IO. */
 MUST_CHECK err_t datadir_renew_owner(struct vfs *v, uint64_t node, const char *name,
                                      struct err_detail *d);
 /* Returns ERR_FORMAT if the directory or any file has a newer format: the other files alone

@@ -18,6 +18,7 @@ static const struct {
 } whys[] = {
     [QUARANTINE_BEHIND] = { "-behind", "disk writes failed" },
     [QUARANTINE_LATER] = { "-later", "a later version wrote it" },
+    [QUARANTINE_OTHER] = { "-other", "another node wrote it" },
     [QUARANTINE_WHYS] = { "", "the reason is unknown" },
 };
 
@@ -144,6 +145,7 @@ struct mover {
     struct vfs *vfs;
     char folder[QUARANTINE_NAME_MAX]; /* temporary name */
     bool all;    /* move files of any name */
+    bool votes;  /* move those too */
     bool moved;  /* the folder exists */
     int  error;  /* the first */
 };
@@ -163,7 +165,8 @@ mover_see(void *arg, const char *name, uint64_t bytes)
 {
     struct mover *m = arg;
     bool goes = strchr(name, '/') == NULL && name[0] != '.' &&
-                (m->all || strcmp(name, "facts") == 0);
+                (m->all || strcmp(name, "facts") == 0 ||
+                 (m->votes && strncmp(name, DATADIR_VOTES, strlen(DATADIR_VOTES)) == 0));
 
     (void)bytes;
     goes = goes && !slice_is_listed(slice_of(name, strlen(name)), "owner current behind", ' ');
@@ -201,7 +204,7 @@ err_t
 quarantine_take(struct vfs *v, enum quarantine_why why, bool with_owner, int64_t now,
                 char folder[QUARANTINE_NAME_MAX], bool *ret_removed, struct err_detail *d)
 {
-    struct mover m = { .vfs = v, .all = why == QUARANTINE_LATER };
+    struct mover m = { .vfs = v, .all = why == QUARANTINE_LATER, .votes = why == QUARANTINE_OTHER };
     struct quarantine_folders there = { 0 };
     err_t e = quarantine_list(v, &there, d);
 

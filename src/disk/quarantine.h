@@ -16,6 +16,7 @@
 enum quarantine_why {
     QUARANTINE_BEHIND, /* the log is incomplete: values may be stale */
     QUARANTINE_LATER,  /* written by a newer release in an unknown format */
+    QUARANTINE_OTHER,  /* written under an id that another node may be using */
     QUARANTINE_WHYS
 };
 
@@ -42,7 +43,8 @@ void quarantine_free(struct quarantine_folders *a);
 /*
  * Moves all segments, snapshots and the ring file into a new folder and writes its name ("" if
  * there were none). QUARANTINE_LATER also moves all other files except hidden ones and the mark.
- * with_owner: moves the owner file too, last. now: unix seconds. Resumes an interrupted call.
+ * QUARANTINE_OTHER also moves the votes. with_owner: moves the owner file too, last. now: unix
+ * seconds. Resumes an interrupted call.
  *
  * *ret_removed: the oldest segment was removed to make room for the folder. With QUARANTINE_LATER a
  * full disk is ERR_IO instead.

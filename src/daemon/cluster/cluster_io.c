@@ -110,6 +110,10 @@ event_report(struct cluster_io *g, const struct membership_event *e)
     cluster_log_keep(g->membership, n->history, e);
     if (e->kind == MEMBERSHIP_MEMBER && e->change == SWIM_CONFLICT) {
         duplicate_log_note(&g->duplicates, &e->info, &e->addr, now);
+        if (e->info.id == g->self.id && g->config.id_taken != NULL) {
+            /* Gossip may only remember this node's last run. An answer proves another process. */
+            cluster_conns_call(&g->conns, PEER_SYNC, &e->addr, 0);
+        }
     }
     if (e->kind == MEMBERSHIP_AWAITS) {
         g->config.shut_out(g->config.arg);
@@ -287,8 +291,12 @@ introduce(struct cluster_io *g, struct err_detail *d)
         .seeds = g->seeds,
         .client_port = g->config.client_port,
     };
-    err_t e = local_member_make(&config, &g->self, d);
+    bool is_placeholder;
+    err_t e = local_member_make(&config, &g->self, &is_placeholder, d);
 
+    if (!e && g->settings->process.node_id[0] == '\0') {
+        g->self.id = g->config.choose_id(g->config.arg, &g->self, is_placeholder);
+    }
     (void)cluster_sockets_advertise(&g->places, &g->self.addr); /* host may be a NAT's address */
     g->conns.self = (struct peer_hello){
         .version_min = CLUSTER_VERSION_MIN,

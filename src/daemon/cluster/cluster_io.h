@@ -31,6 +31,10 @@ struct cluster_io_config {
     struct peer_auth *peer_auth; /* not owned; NULL: other nodes need no keys */
     unsigned          client_port; /* TCP port where clients are served; 0: none */
     unsigned (*gateway_links_max)(const struct settings *s); /* connections of all gateways */
+    /* Returns the ID of a node without node_id.  The arguments are those of own_id_choose(). */
+    node_id       (*choose_id)(void *arg, const struct member_info *self, bool is_placeholder);
+    /* An earlier process at that other address has this node's ID.  NULL: the node waits. */
+    void          (*id_taken)(void *arg, const struct addr *by);
     /* The node has joined and has its ring entry: it can serve clients.  Called once. */
     void          (*up)(void *arg);
     /* Live nodes reject this one, or do not serve yet; it waits, and clients get an error.  Called

@@ -260,6 +260,19 @@ double_log(struct cluster_io *g, const struct addr *from)
     duplicate_log_note(&g->duplicates, &g->self, from, g->config.loop->now);
 }
 
+/* Handles a call that was answered under this node's ID. */
+static void
+double_follow(struct cluster_io *g, const struct cluster_conns_result *r)
+{
+    bool is_elsewhere = memcmp(&r->addr, &g->self.addr, sizeof r->addr) != 0;
+
+    if (r->hello.nonce < g->self.nonce && is_elsewhere && g->config.id_taken != NULL) {
+        g->config.id_taken(g->config.arg, &r->addr);
+    } else if (r->hello.nonce != g->self.nonce) {
+        double_log(g, &r->addr);
+    }
+}
+
 static void
 gossip_on_odd(void *arg, const struct addr *from, const struct peer_hello *h,
               enum peer_verdict verdict, const char *why)
@@ -459,9 +472,7 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
         return;
     }
     if (r->end == CLUSTER_CONNS_REFUSED && r->hello.verdict == PEER_SELF) {
-        if (r->hello.nonce != g->self.nonce) {
-            double_log(g, &r->addr);
-        }
+        double_follow(g, r);
         return;
     }
     if (r->purpose != PEER_SYNC) {

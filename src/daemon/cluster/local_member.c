@@ -40,13 +40,14 @@ address_by_seeds(const struct local_member_config *c, struct addr *ret)
 
 /* Returns the address to advertise. */
 static struct addr
-address_find(const struct local_member_config *c)
+address_find(const struct local_member_config *c, bool *ret_is_placeholder)
 {
     struct addr a;
 
     if (!sockaddr_parse_ip(c->settings->net.host, &a) && !cluster_sockets_address(c->places, &a) &&
         !address_by_seeds(c, &a) && !sockaddr_outward(&a)) {
         (void)sockaddr_parse_ip("127.0.0.1", &a);
+        *ret_is_placeholder = c->seeds != NULL && c->settings->net.host[0] == '\0';
     }
     a.port = (uint16_t)c->places->port;
     return a;
@@ -112,16 +113,17 @@ local_member_make_gateway(const struct settings *s, unsigned client_port, struct
 
 err_t
 local_member_make(const struct local_member_config *config, struct member_info *ret,
-                  struct err_detail *d)
+                  bool *ret_is_placeholder, struct err_detail *d)
 {
     const struct settings *s = config->settings;
     err_t e = process_describe(s, config->client_port, ret, d);
     char text[ADDR_TEXT_MAX];
 
+    *ret_is_placeholder = false;
     if (e) {
         return e;
     }
-    ret->addr = address_find(config);
+    ret->addr = address_find(config, ret_is_placeholder);
     snprintf(ret->host, sizeof ret->host, "%.63s",
              s->net.host[0] != '\0' ? s->net.host : addr_print_ip(&ret->addr, text));
     ret->id = self_id(s, ret);
@@ -140,10 +142,12 @@ local_member_correct(const struct settings *s, struct cluster_sockets *places,
         memcmp(a.ip, self->addr.ip, sizeof a.ip) == 0) {
         return false;
     }
+    /* Clients keep a host that the operator has named, and a usable one that ketama hashes. */
+    bool may_rename = SETTINGS_LIVE(s->cluster.placement) == SETTINGS_PLACEMENT_NATIVE ||
+                      addr_is_loopback(&self->addr);
+
     memcpy(self->addr.ip, a.ip, sizeof a.ip);
-    /* Clients keep a host that the operator has named, and one that ketama hashes. */
-    if (s->net.host[0] == '\0' && !cluster_sockets_address(places, &listed) &&
-        SETTINGS_LIVE(s->cluster.placement) == SETTINGS_PLACEMENT_NATIVE) {
+    if (s->net.host[0] == '\0' && !cluster_sockets_address(places, &listed) && may_rename) {
         memset(self->host, 0, sizeof self->host);
         snprintf(self->host, sizeof self->host, "%.63s", addr_print_ip(&a, text));
     }

@@ -19,9 +19,10 @@ struct local_member_config {
 };
 
 /* Fills ret from the settings.  Fails on an invalid host or zone.  May wait up to a second for a
- * seed to resolve. */
+ * seed to resolve.  *ret_is_placeholder: the host is 127.0.0.1 only because no seed has. */
 MUST_CHECK err_t local_member_make(const struct local_member_config *config,
-                                   struct member_info *ret, struct err_detail *d);
+                                   struct member_info *ret, bool *ret_is_placeholder,
+                                   struct err_detail *d);
 /* Checks a guessed address against the route to another node, and corrects *self if that route
  * leaves by another address.  Returns true if it did.  The ID never changes, because it owns the
  * data directory. */

@@ -3,6 +3,7 @@
 #include "daemon/os/file_watch.h"
 #include "daemon/os/thread_team.h"
 #include "daemon/persist/dir_repair.h"
+#include "daemon/persist/own_id.h"
 #include "daemon/persist/persist_quarantine.h"
 #include "daemon/persist/recovery.h"
 #include "daemon/persist/ring_file.h"
@@ -97,6 +98,21 @@ room_warn(struct datadir *dir, const struct settings *s)
     }
 }
 
+static err_t
+dir_open(struct persist *p, const char *path, struct err_detail *d)
+{
+    const struct persist_config *c = &p->config;
+    struct persist_quarantine_owner owner = { c->id, c->name, c->own->former };
+    err_t e = vfs_open(path, true, &p->vfs, d);
+
+    e = e ? e : persist_quarantine_open(p->vfs, c->node->settings, owner, &p->dir, d);
+    if (!e && c->own->id != 0) {
+        c->own->dir = &p->dir;
+        own_id_save(c->own);
+    }
+    return e;
+}
+
 err_t
 persist_open(const struct persist_config *config, struct persist **ret, struct err_detail *d)
 {
@@ -119,10 +135,7 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
     }
     p->config = *config;
     file_place_complete(s->disk.data_dir, path);
-    e = vfs_open(path, true, &p->vfs, d);
-    if (!e) {
-        e = persist_quarantine_open(p->vfs, s, config->id, config->name, &p->dir, d);
-    }
+    e = dir_open(p, path, d);
     if (!e) {
         room_warn(&p->dir, s);
         last_ring_read(p);
@@ -242,11 +255,13 @@ static err_t
 files_watch(struct persist *p, struct err_detail *d)
 {
     const char *path = p->repair.place.path;
+    struct own_id *own = p->config.own->id != 0 ? p->config.own : NULL;
     const struct file_watch_row rows[] = {
         { FILE_WATCH_HELD, path, &p->repair.place, .lost = dir_repair_lost, .arg = &p->repair },
         { FILE_WATCH_STATE, path, .check = dir_repair_check, .arg = &p->repair },
         { FILE_WATCH_STATE, path, .check = ring_file_check, .arg = p->ring },
         { FILE_WATCH_STATE, path, .check = vote_file_check, .arg = p->votes },
+        { FILE_WATCH_STATE, path, .check = own_id_save, .arg = own },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -44,10 +44,27 @@ asides_tell(struct vfs *v)
     quarantine_free(&there);
 }
 
-err_t
-persist_quarantine_open(struct vfs *v, const struct settings *s, uint64_t node, const char *name,
-                        struct datadir *ret, struct err_detail *d)
+/* Passes an open directory on to a new id. The owner changes last, so a crash repeats all steps. */
+static err_t
+dir_take_over(struct datadir *dir, uint64_t node, struct err_detail *d)
 {
+    struct vfs *v = dir->vfs;
+
+    log_line(LOG_LEVEL_WARNING, "disk: %s has the ID of a node that may run elsewhere; any files "
+             "are set aside and the node joins as a new one", v->path);
+    err_t e = dir_start_over(dir, QUARANTINE_OTHER, d);
+
+    e = e ? e : datadir_renew_owner(v, node, "", d);
+    return e ? e : datadir_open(v, node, "", dir, d);
+}
+
+err_t
+persist_quarantine_open(struct vfs *v, const struct settings *s,
+                        struct persist_quarantine_owner owner, struct datadir *ret,
+                        struct err_detail *d)
+{
+    uint64_t node = owner.former != 0 ? owner.former : owner.node;
+    const char *name = owner.name;
     err_t e = datadir_open(v, node, name, ret, d);
 
     if (e == ERR_CORRUPT && s->disk.recovery != SETTINGS_RECOVERY_STRICT &&
@@ -65,6 +82,9 @@ persist_quarantine_open(struct vfs *v, const struct settings *s, uint64_t node, 
         log_line(LOG_LEVEL_WARNING, "disk: the last run ended during a disk failure, the files "
                  "in %s may be stale; they are set aside and the node starts empty", v->path);
         e = dir_start_over(ret, QUARANTINE_BEHIND, d);
+    }
+    if (!e && owner.former != 0) {
+        e = dir_take_over(ret, owner.node, d);
     }
     if (!e) {
         asides_tell(v);

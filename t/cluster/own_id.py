@@ -1,0 +1,59 @@
+#!/usr/bin/python3
+"""A node without node_id starts at another address, or from another node's data directory.
+
+t/scenarios/new_addresses.py has the cases that need several machines.
+"""
+
+import os
+import pathlib
+import shutil
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import tap  # noqa: E402
+from cluster import free_ports  # noqa: E402
+from machines import Machines, records, run, store  # noqa: E402
+from server import NotStarted  # noqa: E402
+
+
+def directory(c: Machines, index: int) -> pathlib.Path:
+    return pathlib.Path(c.folder, f"data-{index}")
+
+
+def copy_of_a_directory_joins_as_a_new_node() -> None:
+    with Machines(3, disks=True, replicas=3, write_level="quorum", fsync="always") as c:
+        c.quorum_is("served")
+        values = store(c.node(0), records(b"key", 100))
+        index = c.reserve()
+        c.hosts[index], c.client_ports[index] = "127.0.0.2", c.client_ports[0]
+        c.pause(0)
+        shutil.copytree(directory(c, 0), directory(c, index))
+        c.resume(0)
+        values.update(store(c.node(0), {b"key-1": b"second", b"key-2": None}))
+        c.start(index)
+        c.synced()
+        tap.is_(len({node.cluster()["self"] for node in c.running()}), 4, "each has its own ID")
+        c.expect(values, "no value of the copy returns")
+        aside = {path.name.partition(".")[0] for path in directory(c, index).glob("aside*other/*")}
+        tap.ok({"log", "facts", "votes"} <= aside, "the original's files are kept", aside)
+
+
+def second_node_of_a_machine_cannot_use_the_directory() -> None:
+    with Machines(1, disks=True) as c:
+        c.leave(0)
+        c.client_ports[0] = free_ports(1)[0]
+        try:
+            c.restart(0).wait()
+            said = c.node(0).stderr()
+            c.kill(0)
+        except NotStarted as error:
+            said = str(error)
+        tap.ok("give each its own" in said, "the start fails", said)
+        tap.is_(list(directory(c, 0).glob("aside*")), [], "the files stay in place")
+
+
+if __name__ == "__main__":
+    run([copy_of_a_directory_joins_as_a_new_node,
+         second_node_of_a_machine_cannot_use_the_directory], sys.argv[1:])
