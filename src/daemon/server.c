@@ -367,6 +367,7 @@ server_watch_files(struct server *srv, struct err_detail *d)
     keyring_file_limit_waits(peer_auth_keys(srv->peer_auth));
     if (!renewal_start(srv->renewal, &parts) || !known_names_watch(&srv->names, srv->files) ||
         !known_guards_watch(&srv->guards, srv->node, srv->files) ||
+        !known_members_watch(&srv->known_members, srv->files) ||
         !memfile_room_watch(&srv->memfile_room, srv->files)) {
         return err_set(d, ERR_NOMEM, "cannot start the thread for files");
     }
@@ -411,6 +412,7 @@ server_start(struct server *srv)
                  srv->persist != NULL || flash_thread_is_loading(srv->flash));
     known_names_load(&srv->names, srv->node);
     known_guards_keep_logins(&srv->guards, srv->node);
+    known_members_load(&srv->known_members, s);
     config.read_pool = flash_thread_pool(srv->flash);
     if (worker_threads_start(&config, &srv->workers, &d) ||
         http_start(srv->http, srv->workers, &d)) {

@@ -381,7 +381,8 @@ static void
 server_resume(struct server *srv)
 {
     struct last_run_files files = { .memory = srv->memfile.last_run,
-                                    .flash = flash_thread_last_run(srv->flash) };
+                                    .flash = flash_thread_last_run(srv->flash),
+                                    .members = known_members_last(&srv->known_members) };
 
     persist_last_run(srv->persist, &files);
     if (files.flash.ring.len > 0) {
@@ -403,7 +404,7 @@ server_loaded(struct server *srv)
         cluster_io_start(srv->gossip, srv->workers);
     } else if (srv->gateway != NULL) {
         srv->state = SERVER_JOINING;
-        gateway_io_start(srv->gateway, srv->workers);
+        gateway_io_start(srv->gateway, srv->workers, known_members_last(&srv->known_members));
     } else {
         server_serve(srv);
     }
@@ -566,6 +567,14 @@ server_on_ring(void *arg, struct slice facts)
     server_keep_ring(srv, facts);
 }
 
+static void
+server_on_members(void *arg, struct slice members)
+{
+    struct server *srv = arg;
+
+    known_members_save(&srv->known_members, members, srv->files);
+}
+
 static bool
 server_on_discard(void *arg)
 {
@@ -630,6 +639,7 @@ server_events_bind_cluster(struct server *srv, struct cluster_io_config *c)
     c->shut_out = server_on_shut_out;
     c->changed = server_on_view;
     c->saved_ring = server_on_ring;
+    c->saved_members = server_on_members;
     c->saved_votes = server_on_votes;
     c->discard = server_on_discard;
     c->left = server_on_gone;

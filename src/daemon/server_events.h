@@ -12,6 +12,7 @@
 #include "daemon/cluster/gateway_io.h"
 #include "daemon/flash/flash_thread.h"
 #include "daemon/known_guards.h"
+#include "daemon/known_members.h"
 #include "daemon/known_names.h"
 #include "daemon/memfile.h"
 #include "daemon/memfile_room.h"
@@ -41,6 +42,7 @@ struct server {
     struct renewal        *renewal;
     struct known_names     names;
     struct known_guards    guards;
+    struct known_members   known_members;
     const char            *users; /* auth_users() when the connections were last checked */
     bool                   requires_login; /* node_requires_login(), likewise */
     struct member_query   *members;

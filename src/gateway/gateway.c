@@ -1,6 +1,8 @@
 #include "gateway/gateway.h"
 #include "base/rng.h"
+#include "cluster/seeds_digest.h"
 #include "crypto/secret.h"
+#include "gateway/gateway_former.h"
 #include "gateway/gateway_state.h"
 #include "gateway/gateway_view.h"
 
@@ -13,6 +15,10 @@
 #define SEARCH_WIDTH 2u /* calls to seeds in the first round; that doubles too */
 
 #define STOPPED_MAX 16u /* members that it still calls after their stops */
+
+#define FORMER_AFTER (500 * USEC_PER_MSEC) /* the head start of the seeds; clients wait for 1 s */
+#define FORMER_EVERY (250 * USEC_PER_MSEC)
+#define FORMER_WIDTH 4u /* calls at once */
 
 #define SEEDS_CHECK (30 * USEC_PER_SEC) /* between calls to seeds that are no members */
 
@@ -44,6 +50,9 @@ struct gateway {
     unsigned rounds;
     usec_t search_at;
     usec_t check_at; /* of the seeds, while nodes answer */
+    struct gateway_former former;
+    unsigned former_next;
+    usec_t former_at; /* of the next calls to them, before the first state */
     /* Keys. */
     struct keyring keys;
     bool has_new_keys;
@@ -204,6 +213,25 @@ search_step(struct gateway *g, usec_t now, struct gateway_out *out)
     wake_by(out, g->search_at);
 }
 
+static void
+former_step(struct gateway *g, usec_t now, struct gateway_out *out)
+{
+    if (has_ring(g) || g->former.count == 0) {
+        return;
+    }
+    if (now >= g->former_at) {
+        for (unsigned i = 0; i < g->former.count && i < FORMER_WIDTH; i++) {
+            const struct addr *addr = &g->former.addr[g->former_next++ % g->former.count];
+
+            if (!is_seed(g, addr)) {
+                call(addr, out);
+            }
+        }
+        g->former_at = now + (now < lost_at(g) ? FORMER_EVERY : SEARCH_MAX);
+    }
+    wake_by(out, g->former_at);
+}
+
 /* -- views ------------------------------------------------------------------------------------- */
 
 static void
@@ -249,6 +277,7 @@ state_adopt(struct gateway *g, struct gateway_state *s)
     g->identity =
         s->header.identity > GOSSIP_CODEC_IDENTITY_NONE ? s->header.identity : g->identity;
     stopped_note(g, s);
+    gateway_former_update(&g->former, s, v);
     g->state = *s;
     *s = before;
     view_renew(g, v);
@@ -394,6 +423,18 @@ is_check(const struct gateway *g, const struct addr *from, usec_t now)
     return from && has_ring(g) && now < lost_at(g) && !is_member(g, from);
 }
 
+/* True if the state may bring the gateway to another cluster, or to its first one. */
+static bool
+state_may_lead(const struct gateway *g, const struct gateway_state *s, const struct addr *from,
+               usec_t now)
+{
+    bool searches = from && (!has_ring(g) || now >= lost_at(g));
+
+    return is_seed(g, from) ||
+           (searches &&
+            gateway_former_admits(&g->former, s, from, seeds_digest_of(g->seed, g->seed_count)));
+}
+
 /* from is NULL if a data link has brought the state; that link has checked the process. */
 static enum gateway_answer
 state_classify(const struct gateway *g, const struct gateway_state *s, const struct addr *from,
@@ -405,7 +446,7 @@ state_classify(const struct gateway *g, const struct gateway_state *s, const str
     if (own != 0 && s->installation != 0 && s->installation != own) {
         return GATEWAY_ANSWER_INSTALLATION;
     }
-    if (!is_related && !is_seed(g, from)) {
+    if (!is_related && !state_may_lead(g, s, from, now)) {
         return GATEWAY_ANSWER_STRANGER;
     }
     if (!ring_entries_find(s->entries, 0)) {
@@ -474,6 +515,7 @@ output_finish(struct gateway *g, usec_t now, struct gateway_out *out)
 {
     candidate_step(g, now, out);
     search_step(g, now, out);
+    former_step(g, now, out);
     keys_step(g, now, out);
     out->view = g->is_given ? NULL : g->view;
     out->keys = g->has_new_keys ? &g->keys : NULL;
@@ -558,6 +600,7 @@ gateway_new(const struct gateway_config *config, usec_t now)
     g->config = *config;
     g->label = gossip_codec_label(config->settings->cluster.cluster_name);
     g->found_at = now;
+    gateway_former_init(&g->former, config->settings);
     rng_init(&g->rng, config->seed);
     g->seed_next = (uint32_t)rng_next(&g->rng);
     self = &g->config.self;
@@ -595,6 +638,19 @@ gateway_free(struct gateway *g)
     secret_wipe(&g->keys, sizeof g->keys);
     free(g->seed);
     free(g);
+}
+
+void
+gateway_restore_members(struct gateway *g, struct slice saved, usec_t now)
+{
+    gateway_former_read(&g->former, saved);
+    g->former_at = now + FORMER_AFTER;
+}
+
+bool
+gateway_write_members(const struct gateway *g, struct buf *out)
+{
+    return has_ring(g) && gateway_former_write(&g->former, out);
 }
 
 const struct member_info *

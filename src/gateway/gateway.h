@@ -12,7 +12,8 @@
  * another cluster is a candidate only if it comes from a seed.
  *
  * While no node answers, it also calls the last members that have stopped: after a shutdown, any of
- * them may start first.
+ * them may start first. Until its first state, it also calls the members of its last run
+ * (gateway_former.h). The seeds get a head start, because they may name another cluster by now.
  *
  * The data links show when a member's address goes to another cluster. A seed at any other address
  * is asked when the seeds change, and twice a minute. The gateway only reports such a seed of
@@ -71,6 +72,12 @@ struct gateway_out {
 struct gateway *gateway_new(const struct gateway_config *config, usec_t now);
 /* NULL is allowed. */
 void gateway_free(struct gateway *g);
+
+/* Takes the last run's gateway_write_members(). Call before the first gateway_tick(). */
+void gateway_restore_members(struct gateway *g, struct slice saved, usec_t now);
+/* Appends the members for the next run. They may change with each view, and with the setting join.
+ * Returns false if out of memory, or if the gateway has had no state yet. */
+MUST_CHECK bool gateway_write_members(const struct gateway *g, struct buf *out);
 
 /* Returns what the gateway tells the nodes about itself. */
 const struct member_info *gateway_self(const struct gateway *g);

@@ -5,6 +5,7 @@
  * simulator share the choice among them. Tested in the simulator and in t/scenarios/returns.py.
  */
 #pragma once
+#include "base/buf.h"
 #include "base/clock.h"
 #include "base/slice.h"
 
@@ -19,6 +20,7 @@ struct last_run {
 
 struct last_run_files {
     struct last_run disk, memory, flash;
+    struct slice members; /* the last membership_write_members(); may be empty */
     bool saves_votes;
     struct slice votes; /* the last that were saved; may be empty */
 };
@@ -26,3 +28,6 @@ struct last_run_files {
 /* Call before the first membership_tick(). Returns true if the node resumes from its data
  * directory. */
 bool membership_resume(struct membership *c, const struct last_run_files *files, usec_t now);
+/* Appends the members that the next run has to call, for a node without a data directory. They may
+ * change with each view. Returns false if out of memory. */
+bool membership_write_members(const struct membership *c, struct buf *out);

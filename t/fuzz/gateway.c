@@ -7,6 +7,7 @@
  */
 #include "gateway/gateway.h"
 #include "frames.h"
+#include "gateway/gateway_former.h"
 #include "gateway_states.h"
 #include "node/forward/eviction_relay.h"
 #include "node/forward/reply_peek.h"
@@ -164,6 +165,27 @@ replies_peek(struct slice bytes)
     }
 }
 
+/* The input also changes the members that a last run has saved. */
+static void
+members_restore(struct script *s, struct slice bytes)
+{
+    struct gateway_former former;
+    struct buf saved = { 0 };
+
+    gateway_former_init(&former, &s->settings);
+    former.cluster = 1;
+    for (; former.count < bytes.len % (ISOLATION_PEERS + 1); former.count++) {
+        former.addr[former.count] = states_addr(former.count);
+    }
+    assert(gateway_former_write(&former, &saved));
+    for (size_t i = 0; i + 1 < bytes.len && i < 2 * (bytes.len % 4); i += 2) {
+        saved.ptr[saved.len * (uint8_t)bytes.ptr[i] / 256] = bytes.ptr[i + 1];
+    }
+    frames_add(&saved, bytes.ptr, bytes.len);
+    gateway_restore_members(s->gateway, slice_of(saved.ptr, saved.len), s->now);
+    buf_free(&saved);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
@@ -184,6 +206,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     }
     s.gateway = gateway_new(&config, s.now);
     assert(s.gateway);
+    members_restore(&s, slice_of((const char *)bytes, len));
     gateway_on_seeds(s.gateway, &seed, 1, s.now, &s.out);
     obey(&s);
     for (unsigned i = 0; i < STEPS_MAX && s.in.left > 0; i++) {

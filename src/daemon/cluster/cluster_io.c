@@ -149,6 +149,17 @@ stop_follow(struct cluster_io *g, bool exits)
     }
 }
 
+static void
+members_save(struct cluster_io *g)
+{
+    struct buf members = { 0 };
+
+    if (membership_write_members(g->membership, &members)) {
+        g->config.saved_members(g->config.arg, slice_of(members.ptr, members.len));
+    }
+    buf_free(&members);
+}
+
 void
 cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
 {
@@ -166,6 +177,7 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
         view_reclaim_publish(&g->views, out->view);
         worker_threads_wake(g->workers, UINT64_MAX >> (64 - g->config.node->worker_count));
         g->config.changed(g->config.arg);
+        members_save(g);
     }
     for (size_t i = 0; i < out->send_count; i++) {
         const struct membership_datagram *s = &out->send[i];

@@ -44,6 +44,9 @@ struct cluster_io_config {
     void          (*changed)(void *arg);
     /* The ring has to be saved; see membership_out.ring. */
     void          (*saved_ring)(void *arg, struct slice saved_ring);
+    /* These members have to be saved, unless the node has a data directory; they may be the same
+     * as before. */
+    void          (*saved_members)(void *arg, struct slice members);
     /* Votes have to be saved, and node->votes_saved set to the number then. */
     void          (*saved_votes)(void *arg, struct slice votes, uint64_t number);
     /* Has to remove some records; returns true if none is left.  See membership_discards(). */

@@ -214,6 +214,17 @@ wake_at(struct gateway_io *g, usec_t at)
 }
 
 static void
+members_save(struct gateway_io *g)
+{
+    struct buf members = { 0 };
+
+    if (gateway_write_members(g->core, &members)) {
+        g->config.saved_members(g->config.arg, slice_of(members.ptr, members.len));
+    }
+    buf_free(&members);
+}
+
+static void
 apply(struct gateway_io *g, const struct gateway_out *out)
 {
     struct node *n = g->config.node;
@@ -229,6 +240,7 @@ apply(struct gateway_io *g, const struct gateway_out *out)
         view_reclaim_publish(&g->views, out->view);
         worker_threads_wake(g->workers, UINT64_MAX >> (NODE_WORKERS_MAX - n->worker_count));
         g->config.changed(g->config.arg);
+        members_save(g);
     }
     for (size_t i = 0; i < out->call_count; i++) {
         cluster_conns_call(&g->conns, PEER_SYNC, &out->call[i], 0);
@@ -481,7 +493,7 @@ gateway_io_new(const struct cluster_io_config *config, struct gateway_io **ret,
 }
 
 void
-gateway_io_start(struct gateway_io *g, struct worker_threads *workers)
+gateway_io_start(struct gateway_io *g, struct worker_threads *workers, struct slice members)
 {
     char name[CLUSTER_NAME_MAX];
 
@@ -492,6 +504,7 @@ gateway_io_start(struct gateway_io *g, struct worker_threads *workers)
     g->workers = workers;
     g->config.loop->now = clock_now();
     g->up_at = g->config.loop->now + FIRST_WAIT;
+    gateway_restore_members(g->core, members, g->config.loop->now);
     tick(g);
     news_signal(g);
 }
@@ -526,6 +539,7 @@ gateway_io_follow_settings(struct gateway_io *g)
         return;
     }
     memcpy(g->join, join, strlen(join) + 1);
+    members_save(g);
 }
 
 void

@@ -11,12 +11,13 @@
 
 struct gateway_io;
 
-/* Of the callbacks, only changed and up are used. up follows the first ring, or a second without
- * one. The caller owns the result. */
+/* Of the callbacks, only changed, saved_members and up are used. up follows the first ring, or a
+ * second without one. The caller owns the result. */
 MUST_CHECK err_t gateway_io_new(const struct cluster_io_config *config, struct gateway_io **ret,
                                 struct err_detail *d);
-/* Starts to look for the cluster. Stores workers, which receive views. */
-void gateway_io_start(struct gateway_io *g, struct worker_threads *workers);
+/* Starts to look for the cluster. Stores workers, which receive views. members: the last that the
+ * last run has saved; may be empty. */
+void gateway_io_start(struct gateway_io *g, struct worker_threads *workers, struct slice members);
 
 /* Returns the hello that the gateway sends; zeroed for NULL. */
 struct peer_hello gateway_io_hello(const struct gateway_io *g);

@@ -1,5 +1,6 @@
 #include "membership/knowledge/membership_identity.h"
 #include "base/hash.h"
+#include "cluster/seeds_digest.h"
 #include "cluster/start_plan.h"
 #include "membership/knowledge/membership_life.h"
 #include "membership/knowledge/membership_ring.h"
@@ -59,16 +60,15 @@ membership_identity(const struct membership *c)
 bool
 membership_identity_set_seeds(struct membership *c, const struct addr *addr, size_t count)
 {
-    uint64_t sum = 0, before = c->self.features;
+    uint64_t before = c->self.features;
     uint32_t seeds = settings_has_join(c->settings) ? CLUSTER_SEEDS_UNKNOWN : CLUSTER_SEEDS_NONE;
 
     c->identity->is_own_seed = false;
     for (size_t i = 0; i < count; i++) {
-        sum += hash_bytes(&addr[i], sizeof addr[i]);
         c->identity->is_own_seed |= membership_addr_is(&addr[i], &c->self.addr);
     }
     if (count > 0) {
-        seeds = CLUSTER_SEEDS_DIGEST + (uint32_t)(sum % (UINT32_MAX - CLUSTER_SEEDS_DIGEST));
+        seeds = seeds_digest_of(addr, count);
     }
     c->self.features = (uint64_t)seeds << CLUSTER_SEEDS_SHIFT | (uint32_t)before;
     return c->self.features != before;

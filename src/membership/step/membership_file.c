@@ -145,6 +145,10 @@ membership_resume(struct membership *c, const struct last_run_files *files, usec
     membership_search_restore(c, files->disk.ring);
     membership_search_restore(c, files->memory.ring);
     membership_search_restore(c, files->flash.ring);
+    if (files->members.len > 0) {
+        membership_search_restore(c, files->members);
+        membership_sync_invite_former(c);
+    }
     if (files->saves_votes) {
         membership_has_disk(c, files->votes, now);
     }
@@ -189,6 +193,18 @@ bool
 membership_write_ring(struct membership *c, struct buf *out)
 {
     return membership_send_header(c, c->self.nonce, out) && content_write(c, out);
+}
+
+bool
+membership_write_members(const struct membership *c, struct buf *out)
+{
+    struct gossip_codec_header h = { .label = c->label,
+                                     .version = GOSSIP_CODEC_FORMAT,
+                                     .identity = GOSSIP_CODEC_IDENTITY_NONE,
+                                     .from = c->self.id,
+                                     .nonce = 1 }; /* equal members give equal bytes */
+
+    return gossip_codec_append_header(&h, out) && membership_search_save(c, out);
 }
 
 /* The content follows from the view, except for the end of a handover. Without a current view, its

@@ -1,6 +1,7 @@
 #include "membership/step/membership_sync.h"
 #include "membership/decisions/membership_config.h"
 #include "membership/decisions/membership_rights.h"
+#include "membership/decisions/membership_search.h"
 #include "membership/gossip/membership_dead.h"
 #include "membership/gossip/membership_keys.h"
 #include "membership/gossip/membership_send.h"
@@ -176,6 +177,31 @@ state_add_all(struct membership *c, struct buf *out)
     return membership_sync_append_ring(c, c->ops, out);
 }
 
+void
+membership_sync_invite_former(struct membership *c)
+{
+    c->sync->invites_former = true;
+}
+
+/* As membership_identity_origin(). */
+static bool
+origin_make(const struct membership *c, const struct addr *invited, struct gossip_message *ret)
+{
+    const struct isolation *s = &c->search->isolation;
+    uint32_t seeds = cluster_member_seeds(&c->self);
+    bool has_origin = membership_identity_origin(c, invited, ret);
+    bool may_invite = invited && c->sync->invites_former && isolation_searches(c->view) &&
+                      seeds >= CLUSTER_SEEDS_DIGEST && ret->seq == CLUSTER_SEEDS_UNKNOWN;
+
+    for (unsigned i = 0; may_invite && i < s->former_count; i++) {
+        if (membership_addr_is(&s->former[i].addr, invited)) {
+            ret->seq = seeds;
+            return true;
+        }
+    }
+    return has_origin;
+}
+
 bool
 membership_write_state(struct membership *c, bool calls, bool secret, const struct addr *to,
                        struct buf *out)
@@ -190,7 +216,7 @@ membership_write_state(struct membership *c, bool calls, bool secret, const stru
     bool whole = is_whole(c, calls, to);
     struct gossip_message origin, rights;
     struct rights_news room;
-    bool has_origin = membership_identity_origin(c, calls && whole ? to : NULL, &origin);
+    bool has_origin = origin_make(c, calls && whole ? to : NULL, &origin);
 
     assert(whole || !unsure);
     if (refuses) {

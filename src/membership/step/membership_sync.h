@@ -15,9 +15,13 @@ struct membership_sync {
     struct addr tell;                        /* gets the full state next time; port 0: none */
     bool has_digest;                         /* the last state had these, and awaits its reply: */
     uint64_t digest, ring_digest;
-    bool is_refused; /* its sender is a stranger */
+    bool is_refused;     /* its sender is a stranger */
+    bool invites_former; /* membership_sync_invite_former() */
 };
 
+/* Lets calls to the members of the last run invite a process with this node's own seeds. Without
+ * data directories, nothing else shows that the nodes belong together after all have restarted. */
+void membership_sync_invite_former(struct membership *c);
 /* Resets the exchange, before reading a state or after answering it. */
 void membership_sync_begin(struct membership *c);
 /* The sender of the state is a stranger, so the reply is a refusal. */

@@ -216,6 +216,47 @@ Test(gateway, another_cluster_counts_only_from_a_seed)
     cr_assert_eq(alive(), 3);
 }
 
+/* Starts another process with the saved members and this setting join. */
+static void
+restart(const char *join)
+{
+    struct gateway_config config = { &settings, &metrics, &inbox, .self.nonce = 6, .seed = 2 };
+    struct addr seed = states_addr(0);
+    struct buf saved = { 0 };
+
+    cr_assert(gateway_write_members(g, &saved));
+    gateway_free(g);
+    cr_assert_eq(settings_set(&settings, "join", join, NULL), ERR_OK);
+    g = gateway_new(&config, now);
+    gateway_restore_members(g, slice_of(saved.ptr, saved.len), now);
+    buf_free(&saved);
+    memset(called, 0, sizeof called);
+    gateway_on_seeds(g, &seed, 1, now, &out);
+    obey();
+}
+
+Test(gateway, next_run_calls_the_members_after_the_seeds_and_admits_no_stranger)
+{
+    pull((struct states_spec){ .epoch = 1 });
+    restart("");
+    pass(400 * MSEC, false);
+    cr_assert(called[0] > 0 && called[1] + called[2] == 0);
+    pass(200 * MSEC, false);
+    cr_assert(called[1] == 1 && called[2] == 1);
+    pull((struct states_spec){ .from = 1, .epoch = 1, .run = 1 });
+    cr_assert(out.answer == GATEWAY_ANSWER_STRANGER && alive() == 0);
+    pull((struct states_spec){ .from = 2, .epoch = 1, .run = 1, .has_restarted = true });
+    cr_assert_eq(alive(), ALL);
+}
+
+Test(gateway, next_run_with_other_seeds_forgets_the_members)
+{
+    pull((struct states_spec){ .epoch = 1 });
+    restart("other.example");
+    pass(10 * SEC, false);
+    cr_assert_eq(called[1] + called[2], 0);
+}
+
 Test(gateway, a_seed_that_is_no_member_is_checked_twice_a_minute)
 {
     struct buf state = states_write((struct states_spec){ .epoch = 9, .run = 1, .dead = 4 }, now);
