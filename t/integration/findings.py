@@ -168,6 +168,19 @@ def authorities():
         shows(node, gone="crl_outdated ca_block_ignored")
 
 
+def slow_disk():
+    """Clients wait for room in the log's buffer, or for their syncs."""
+    for fsync, size in ("interval=1000", 900000), ("always", 10):
+        with Machines(1, disks=True, fsync=fsync, **NAMED) as c:
+            node = c.node(0)
+            c.set_disk(0, "writes slowly")
+            with repeating(lambda node=node, size=size: fill(node, b"k", 1, size), pause=0.01):
+                shows(node, "disk_slow")
+                tap.ok(c.folder in "".join(node.ctl("status")[1].split()), "it names the directory")
+                c.set_disk(0, "runs")
+            shows(node, gone="disk_slow")
+
+
 def disk():
     with Machines(1, disks=True, on_disk_error="readonly", **NAMED) as c:
         fill(c.node(0), b"k", 100)
@@ -749,7 +762,7 @@ if __name__ == "__main__":
                      stampede, other_regions, regions_half_set_up, long_comparison, flushed_region,
                      region_that_sends_nothing, second_cluster_and_flushes, removed_files,
                      missing_seeds, firewall_without_udp, region_that_loses_its_data,
-                     region_that_removes_too_many_keys_during_a_cut],
+                     region_that_removes_too_many_keys_during_a_cut, slow_disk],
                     at_once=6):
         tap.is_(set(verdicts.SOURCE) - verdicts.seen, set(" ".join(ELSEWHERE.values()).split()),
                 "each finding has a scenario")

@@ -15,11 +15,13 @@
 #include "node/stats/setup_findings.h"
 #include "node/stats/start_findings.h"
 #include "node/stats/stats.h"
+#include "node/wal/wal_buffer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 #define REFUSAL_LASTS  (10 * USEC_PER_SEC)
+#define DISK_WAIT_GAP  (5 * USEC_PER_SEC)
 #define THROTTLED_MIN  (3 * USEC_PER_SEC)
 #define EVICTION_LASTS (60 * USEC_PER_SEC)
 #define DROP_LASTS     (60 * USEC_PER_SEC)
@@ -49,7 +51,7 @@ struct own_findings {
     uint64_t reviewed[FINDING_LIST_MAX]; /* identities */
 
     struct spin lock; /* protects the rest */
-    struct lasting ring, evictions, no_memory, rejections, drops;
+    struct lasting ring, evictions, no_memory, rejections, drops, disk_waits;
     struct refused_tenants refused;
     struct lockout lockout[LOCKOUTS_MAX];
     size_t condition_count;
@@ -246,6 +248,18 @@ lockouts_check(struct finding_list *l, const struct worker *w)
     }
 }
 
+/* The finding needs longer than DISK_WAIT_GAP, so a single wait causes none. */
+static void
+disk_check(struct finding_list *l, const struct worker *w, int64_t waits_for_room)
+{
+    const struct node *n = w->node;
+    int64_t waits = n->wal != NULL ? waits_for_room + wal_buffer_slow_syncs(n->wal) : 0;
+
+    if (has_grown(w, &n->findings->disk_waits, waits, DISK_WAIT_GAP)) {
+        finding_list_add(l, FINDING_disk_slow, 0, "%s", n->settings->disk.data_dir);
+    }
+}
+
 /* Adds what only the growth of counters shows. */
 static void
 counters_check(struct finding_list *l, const struct worker *w, struct slice node)
@@ -262,6 +276,7 @@ counters_check(struct finding_list *l, const struct worker *w, struct slice node
     finding_list_add_if(l, FINDING_writes_dropped,
                         has_grown(w, &o->drops, m.value[M_FORWARD_DROPPED], DROP_LASTS));
     overload_check(l, w);
+    disk_check(l, w, m.value[M_JOURNAL_WAITS]);
     evictions_check(l, w, m.value, stat_rows_number(node, "memory_used"));
     spin_lock(&o->lock);
     struct refused_tenants refused = o->refused;
@@ -458,6 +473,9 @@ secrets_hide(struct finding_list *l, const struct stats_sink *s)
         }
         if (t != NULL && f->id == FINDING_disk_failed) { /* the remedy has a path */
             strcpy(f->remedy, "the log there says why");
+        }
+        if (t != NULL && f->id == FINDING_disk_slow) { /* likewise */
+            strcpy(f->remedy, "write less, or ask the operator for a faster disk");
         }
         if (t != NULL && (finding_table[f->id].flags & FINDING_IS_PRIVATE) != 0 &&
             (f->subject[0] == '\0' ||

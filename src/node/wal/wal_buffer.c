@@ -64,6 +64,7 @@ struct wal_buffer {
     struct wal_buffer_config config;
     _Atomic bool             refuses;
     _Atomic enum wal_buffer_hang hang;
+    _Atomic int64_t          slow_syncs;
     uint64_t                 unread; /* entries that the writer had no memory for */
     struct wal_queue         queue[];
 };
@@ -425,6 +426,18 @@ wal_buffer_await(struct wal_buffer *j, unsigned queue, bool waits)
     if (LOAD(j->queue[queue].awaited) != waits) {
         STORE(j->queue[queue].awaited, waits);
     }
+}
+
+void
+wal_buffer_note_slow_sync(struct wal_buffer *j)
+{
+    atomic_fetch_add_explicit(&j->slow_syncs, 1, memory_order_relaxed);
+}
+
+int64_t
+wal_buffer_slow_syncs(const struct wal_buffer *j)
+{
+    return LOAD(j->slow_syncs);
 }
 
 uint64_t

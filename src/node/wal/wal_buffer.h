@@ -88,6 +88,10 @@ bool wal_buffer_is_urgent(const struct wal_buffer *j, unsigned queue);
 /* Sets whether sessions of this worker are waiting: see wal_buffer_take_awaited(). */
 void wal_buffer_await(struct wal_buffer *j, unsigned queue, bool waits);
 
+/* Count the replies that have waited long for fsync, and return their number. Any thread. */
+void wal_buffer_note_slow_sync(struct wal_buffer *j);
+int64_t wal_buffer_slow_syncs(const struct wal_buffer *j);
+
 /* Returns the total bytes appended. They are durable once wal_buffer_is_synced() is true for
  * this position, unless on_disk_error=continue applies. Any thread. */
 uint64_t wal_buffer_position(const struct wal_buffer *j, unsigned queue);

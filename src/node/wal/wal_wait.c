@@ -5,6 +5,8 @@
 
 #include <assert.h>
 
+#define SLOW_SYNC (200 * USEC_PER_MSEC) /* far more than a sync takes on a disk that keeps up */
+
 struct wal_wait {
     struct deferred  deferred;
     struct wal_wait *next;
@@ -114,13 +116,16 @@ wal_wait_close(struct worker *w, struct wal_wait *g)
 static void
 waits_release(struct worker *w)
 {
-    const struct wal_buffer *wal = w->node->wal;
+    struct wal_buffer *wal = w->node->wal;
     struct wal_wait *g;
 
     while ((g = w->wal_waits.first) != NULL) {
         struct client *d = g->deferred.client;
 
         if (d && wal_buffer_is_synced(wal, w->index, g->position)) {
+            if (w->now - g->began >= SLOW_SYNC) {
+                wal_buffer_note_slow_sync(wal);
+            }
             own_wait_end_disk(w, "(fsync)", w->now - g->began, g->commands);
             deferred_release(&g->deferred);
             blocked_wake(d);
