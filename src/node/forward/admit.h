@@ -147,11 +147,8 @@ admit_from_peer(const struct worker *w, const struct command *c, uint16_t node)
 static inline __attribute__((always_inline)) bool
 admit_waits_for_primary(const struct worker *w, const struct command *c, uint16_t node)
 {
-    if (node == ROUTE_HERE) {
-        return w->view && route_has_key(c) && quorum_must_wait(w, c);
-    }
-    return __builtin_expect(w->peers && w->now < w->peers->start_wait_until, 0) &&
-           start_wait_holds(w->peers, node);
+    return node == ROUTE_HERE ? w->view && route_has_key(c) && quorum_must_wait(w, c)
+                              : start_wait_holds(w->peers, node);
 }
 
 /* node is the command's route, or ROUTE_UNKNOWN. c->hash must be set if the command has a key. */

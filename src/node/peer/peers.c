@@ -1,10 +1,10 @@
 #include "node/peer/peers.h"
+#include "cluster/start_plan.h"
 #include "node/core/client.h"
 #include "node/core/fair_queue.h"
 #include "node/core/worker.h"
 #include "node/peer/link_gateway.h"
 #include "node/peer/link_ping.h"
-#include "node/peer/start_wait.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -100,7 +100,7 @@ peers_link(struct peers *p, const struct view_node *n, struct before *was, usec_
     struct link *l = before_find(was, n->info.id);
 
     if (was->count > 0 && n->state < MEMBER_DEAD && (!l || l->expected != n->info.nonce)) {
-        start_wait_begin(p, now);
+        p->start_wait_until = now + START_SECONDS * USEC_PER_SEC;
     }
     if (l && memcmp(&l->addr, &n->info.addr, sizeof l->addr) != 0) {
         l->addr = n->info.addr; /* reconnect to the new address */

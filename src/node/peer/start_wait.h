@@ -10,15 +10,26 @@
  * of t/sim/promises.
  */
 #pragma once
-#include "base/clock.h"
+#include "node/peer/peers.h"
 
-#include <stdint.h>
+/* True while a retry waits beyond its deadline. p may be NULL. */
+static inline bool
+start_wait_lasts(const struct peers *p)
+{
+    return p != NULL && __builtin_expect(p->worker->now < p->start_wait_until, 0) &&
+           peers_expect_failover(p) &&
+           !SETTINGS_LIVE(p->worker->node->settings->chosen[SETTING_peer_timeout]);
+}
 
-struct peers;
-
-/* Call when a view has a process that the previous one lacked. */
-void start_wait_begin(struct peers *p, usec_t now);
-/* True while a retry waits beyond its deadline. */
-bool start_wait_lasts(const struct peers *p);
 /* True if, besides, a command with this route has to wait. node: as in node/core/route.h. */
-bool start_wait_holds(const struct peers *p, uint16_t node);
+static inline bool
+start_wait_holds(const struct peers *p, uint16_t node)
+{
+    if (!start_wait_lasts(p)) {
+        return false;
+    }
+    const struct view *v = p->worker->view;
+
+    return node >= v->count || v->node[node].state >= MEMBER_DEAD ||
+           v->node[node].info.phase == PHASE_JOINING;
+}

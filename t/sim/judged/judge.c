@@ -404,8 +404,8 @@ may_linger(const struct judge *j, const struct call *open, const struct call *la
     return later == NULL || e == NULL || later->began <= e->healed;
 }
 
-/* True if a node may have taken its keys back before it has those at one. With two replicas, a death
- * beside a demoted node refuses quorum keys, and these must not wait for the rest. */
+/* True if a node may have taken its keys back before it has those at one. With two replicas, a
+ * death beside a demoted node refuses quorum keys, and these must not wait for the rest. */
 static bool
 may_take_over_early(const struct judge *j, const struct call *c)
 {

@@ -148,10 +148,10 @@ struct scenario {
 /* What an operator sees of the nodes' processes. */
 struct machines {
     unsigned running;
-    unsigned stopped;  /* their last run has got the signal to stop */
-    usec_t started_at; /* the last start */
-    usec_t changed_at; /* the last start, signal or exit */
-    usec_t upset_at;   /* the same, without the starts beside a running node */
+    unsigned stopped;                   /* their last run has got the signal to stop */
+    usec_t started_at;                  /* the last start */
+    usec_t changed_at;                  /* the last start, signal or exit */
+    usec_t upset_at;                    /* the same, without the starts beside a running node */
     usec_t began_at[SCENARIO_MACHINES]; /* of each one's last run */
 };
 
