@@ -76,6 +76,8 @@ def flush_stays_at_home_where_a_region_says_so():
             code, text = r["us"].node(0).ctl("regions", "--json", "--wait", "2", "eu")
             tap.ok(code == 1 and "local flush" in text and '"in_sync":false' in text
                    and ':"in_sync"' not in text, "and a wait to move users there fails", text)
+            tap.ok(poll(lambda: all(rows_of(node)["eu:in_sync"] == "no"
+                                    for node in r["us"].running())), "the metric agrees")
             tap.is_(r["eu"].node(0).ctl("regions", "--wait", WAIT)[0], 0, "but not in eu")
             with r["eu"].conn() as c:
                 assert {c.ask(b"touch %s 900\r\n" % key) for key in SESSIONS} == {b"TOUCHED\r\n"}

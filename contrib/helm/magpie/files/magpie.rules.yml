@@ -75,7 +75,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} is not in sync with region {{ $labels.region }}"
-          description: "Both regions serve, but may return values that the other has replaced or deleted. magpiectl regions names the cause."
+          description: "Both regions serve, but may miss the other's values, or return values that the other has replaced or deleted. magpiectl regions names the cause."
       - alert: MagpieNodeSlow
         # Each of its peers reports it. A node that relapses is healthy for some seconds at a time.
         expr: >
