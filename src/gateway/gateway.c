@@ -366,12 +366,24 @@ sender_has_old_entry(const struct gateway *g, const struct gateway_state *s)
     return its && known && its->stamp < known->stamp;
 }
 
+/* True if the sender has only just started. It may not know of all running members yet. */
+static bool
+sender_starts(const struct gateway_state *s)
+{
+    const struct view_node *sender = gateway_state_find(s, s->header.from);
+
+    return sender && sender->info.phase == PHASE_JOINING;
+}
+
 static bool
 state_is_worse(const struct gateway *g, const struct gateway_state *s)
 {
     const struct vote_ring *own = &g->state.ring;
     bool is_minority = gateway_state_is_minority(s);
 
+    if (sender_starts(s) != sender_starts(&g->state)) {
+        return sender_starts(s);
+    }
     if (is_minority != g->view->minority) {
         return is_minority;
     }

@@ -165,6 +165,15 @@ Test(gateway, ignores_a_node_that_has_the_epoch_of_its_failover_but_not_the_ring
     cr_assert_eq(alive(), ALL);
 }
 
+Test(gateway, prefers_a_serving_minority_to_a_node_that_is_starting)
+{
+    pull((struct states_spec){ .epoch = 1, .dead = 6 });
+    push((struct states_spec){ .from = 1, .epoch = 1, .dead = 1, .starts = true });
+    cr_assert_eq(alive(), 1);
+    push((struct states_spec){ .from = 1, .epoch = 1, .dead = 4 });
+    cr_assert_eq(alive(), 3, "it follows the node that has entered");
+}
+
 Test(gateway, follows_a_minority_only_if_no_other_node_objects)
 {
     const struct states_spec minority = { .from = 2, .epoch = 1, .dead = 3 };
