@@ -390,7 +390,7 @@ server_start(struct server *srv)
         .node = srv->node,
         .files = srv->files,
         .id = cluster_io_id(srv->gossip),
-        .own = &srv->own_id,
+        .own = srv->own_id.id != 0 ? &srv->own_id : NULL,
         .name = srv->settings->process.node_id,
     };
     struct err_detail d = { "" };

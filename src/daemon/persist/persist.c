@@ -102,11 +102,11 @@ static err_t
 dir_open(struct persist *p, const char *path, struct err_detail *d)
 {
     const struct persist_config *c = &p->config;
-    struct persist_quarantine_owner owner = { c->id, c->name, c->own->former };
+    struct persist_quarantine_owner owner = { c->id, c->name, c->own ? c->own->former : 0 };
     err_t e = vfs_open(path, true, &p->vfs, d);
 
     e = e ? e : persist_quarantine_open(p->vfs, c->node->settings, owner, &p->dir, d);
-    if (!e && c->own->id != 0) {
+    if (!e && c->own != NULL) {
         c->own->dir = &p->dir;
         own_id_save(c->own);
     }
@@ -255,13 +255,12 @@ static err_t
 files_watch(struct persist *p, struct err_detail *d)
 {
     const char *path = p->repair.place.path;
-    struct own_id *own = p->config.own->id != 0 ? p->config.own : NULL;
     const struct file_watch_row rows[] = {
         { FILE_WATCH_HELD, path, &p->repair.place, .lost = dir_repair_lost, .arg = &p->repair },
         { FILE_WATCH_STATE, path, .check = dir_repair_check, .arg = &p->repair },
         { FILE_WATCH_STATE, path, .check = ring_file_check, .arg = p->ring },
         { FILE_WATCH_STATE, path, .check = vote_file_check, .arg = p->votes },
-        { FILE_WATCH_STATE, path, .check = own_id_save, .arg = own },
+        { FILE_WATCH_STATE, path, .check = own_id_save, .arg = p->config.own },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -22,7 +22,7 @@ struct persist_config {
     struct node *node;    /* not owned */
     struct file_watch *files; /* not owned; file_watch_finish() must precede persist_close() */
     node_id      id;      /* of a cluster's node, else 0 */
-    struct own_id *own;   /* how that was chosen; not owned */
+    struct own_id *own;   /* NULL unless own_id.h has chosen it; not owned */
     const char  *name;    /* node_id, "" if it has none; not owned */
     /* persist_is_ready(), persist_wants_stop() or node->votes_saved may have changed.  Any
      * thread. */
