@@ -533,14 +533,14 @@ link_up(struct link *l, uint64_t nonce, usec_t now)
     assert(l->state == LINK_DIALING);
     l->state = LINK_UP;
     l->gap = l->nonce == nonce || !l->stood ? l->gap : 0; /* a restarted peer resyncs anyway */
+    if (l->breaker.state != BREAKER_CLOSED && (l->failures > 0 || l->nonce != nonce)) {
+        l->breaker = (struct breaker){ .since = now }; /* the peer was down, not slow */
+    }
     l->nonce = nonce;
     l->is_refused = false;
     l->is_full = false; /* it may be another process */
     l->heard = now;
     l->news_good = true;
-    if (l->breaker.state == BREAKER_OPEN && l->failures > 0) {
-        l->breaker = (struct breaker){ .since = now }; /* the peer was down, not slow */
-    }
     link_route_up(l, now);
     link_ping_connected(l, now);
     l->failures = 0;

@@ -580,6 +580,26 @@ Test(forward, the_breaker_opens)
     end();
 }
 
+Test(forward, breaker_of_a_silent_process_refuses_no_command_for_the_next_one)
+{
+    begin(NULL);
+    m.held[0][1] = true;
+    for (int i = 0; i < 3; i++) {
+        says(keyed("get %n\r\n"), "");
+        mesh_wait(&m, 300 * USEC_PER_MSEC);
+    }
+    says(keyed("get %n\r\n"), "END\r\n");
+    cr_assert(eq(i64, drive_metric(&m.node[0], M_BREAKER_OPENED), 1));
+    m.wire[0][1].link->nonce = 2; /* the next connection reaches another process */
+    mesh_break(&m, 0, 1);
+    m.held[0][1] = false;
+    mesh_wait(&m, 30 * USEC_PER_MSEC);
+    for (int i = 0; i < 8; i++) {
+        says(keyed("set %n 0 0 1\r\nn\r\n"), "STORED\r\n");
+    }
+    end();
+}
+
 /* A peer that is down is not polled; a timer is due only when there is work. */
 Test(forward, down_peer_leaves_no_timer_due)
 {
