@@ -157,6 +157,11 @@ demotion_is_due(const struct membership *c, usec_t now)
         return (c->self.phase == PHASE_UP || c->work.device == CLUSTER_DEVICE_FAILS) &&
                keys_have_other_owners(c);
     }
+    /* It would need a resync for the copies that it still fetches, and could not take over if
+     * another node died meanwhile. */
+    if (c->self.phase == PHASE_UP && c->anti_entropy->fills) {
+        return false;
+    }
     return (c->slow->returned_at == 0 || now - c->slow->returned_at >= SLOW_JUDGE_TIME) &&
            ring_is_agreed(c) && slow_judge_can_spare(ring_survey(c, &is_calm)) && is_calm;
 }

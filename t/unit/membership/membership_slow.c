@@ -2,6 +2,7 @@
  * membership_slow.c - a slow node gives up its keys, as long as the ring can spare it.
  */
 #include "cluster/slow_judge.h"
+#include "membership/repair/membership_anti_entropy.h"
 #include "membership/step/membership_whole.h"
 #include "membership_net.h"
 
@@ -118,6 +119,18 @@ Test(membership_slow, demoted_node_returns_at_once_while_quorum_keys_are_refused
     seeds(3, 0, 3);
     pass(5 * SEC);
     agree(4, 4);
+}
+
+Test(membership_slow, node_fetches_the_copies_for_new_levels_before_it_steps_down)
+{
+    cluster_of(3, "2");
+    world.node[0].copies_late = true;
+    membership_anti_entropy_on_levels(world.node[0].control);
+    world.node[0].slow = SLOW_JUDGE_SLOW;
+    cr_expect(eq(i64, time_until_serving(false, 30 * SEC), 30 * SEC));
+    world.node[0].copies_late = false;
+    world.node[0].control->out.view_stale = true;
+    demote();
 }
 
 Test(membership_slow, busy_node_keeps_its_keys)
