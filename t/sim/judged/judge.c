@@ -436,15 +436,21 @@ may_be_out_of_reach(const struct judge *j, const struct call *write, const struc
             may_take_over_early(j, c));
 }
 
+/* True for a touch that a failover has retried, and that may have ended the key in its first
+ * attempt. */
+static bool
+may_outlast_its_key(const struct call *c)
+{
+    return is_touch(c) && c->ttl > 0 && c->ended - c->began > SECONDS(1) / 2 &&
+           c->ended - c->began + TTL_BLUR > SECONDS(c->ttl);
+}
+
 /* Returns a write that the call has to find; NULL if it may miss. */
 static const struct call *
 write_to_find(const struct judge *j, const struct call *c)
 {
     const struct call *write = NULL;
-    /* A touch that a failover has retried may have ended the key in its first attempt. */
-    bool may_be_gone = (c->verb == VERB_TOUCH || c->verb == VERB_GAT) && c->ttl > 0 &&
-                       c->ended - c->began > SECONDS(1) / 2 &&
-                       c->ended - c->began + TTL_BLUR > SECONDS(c->ttl);
+    bool may_be_gone = may_outlast_its_key(c);
 
     for (const struct call *w = call_before(j, c); w != NULL; w = call_before(j, w)) {
         bool removes = w->verb == VERB_DELETE || is_store(w);
@@ -453,7 +459,8 @@ write_to_find(const struct judge *j, const struct call *c)
         may_be_gone |= removes && ledger_is_open(w) && may_linger(j, w, write);
         if (write == NULL) {
             may_be_gone |=
-                w->verb == VERB_DELETE || (may_have_run(w) && may_have_expired(w, c)) ||
+                w->verb == VERB_DELETE ||
+                ((may_have_run(w) || may_outlast_its_key(w)) && may_have_expired(w, c)) ||
                 (w->outcome == OUTCOME_MISS && w->verb >= VERB_TOUCH && j->scenario->is_full &&
                  (w->verb != VERB_GAT || episode_of(j, scenario_splits, w) != NULL));
             write = is_store(w) && is_binding(j, w, c) ? w : NULL;
