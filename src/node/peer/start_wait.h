@@ -28,8 +28,8 @@ start_wait_holds(const struct peers *p, uint16_t node)
     if (!start_wait_lasts(p)) {
         return false;
     }
-    const struct view *v = p->worker->view;
+    const struct link *l = peers_at(p, node);
 
-    return node >= v->count || v->node[node].state >= MEMBER_DEAD ||
-           v->node[node].info.phase == PHASE_JOINING;
+    return l == NULL || l->state != LINK_UP ||
+           p->worker->view->node[node].info.phase == PHASE_JOINING;
 }
