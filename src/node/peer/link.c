@@ -533,7 +533,7 @@ link_up(struct link *l, uint64_t nonce, usec_t now)
     assert(l->state == LINK_DIALING);
     l->state = LINK_UP;
     l->gap = l->nonce == nonce || !l->stood ? l->gap : 0; /* a restarted peer resyncs anyway */
-    if (l->breaker.state != BREAKER_CLOSED && (l->failures > 0 || l->nonce != nonce)) {
+    if (l->breaker.state != BREAKER_CLOSED && (l->failures > 0 || !l->stood || l->nonce != nonce)) {
         l->breaker = (struct breaker){ .since = now }; /* the peer was down, not slow */
     }
     l->nonce = nonce;
