@@ -381,8 +381,8 @@ state_is_worse(const struct gateway *g, const struct gateway_state *s)
     const struct vote_ring *own = &g->state.ring;
     bool is_minority = gateway_state_is_minority(s);
 
-    if (sender_starts(s) != sender_starts(&g->state)) {
-        return sender_starts(s);
+    if (sender_starts(s) && !sender_starts(&g->state)) {
+        return true;
     }
     if (is_minority != g->view->minority) {
         return is_minority;
