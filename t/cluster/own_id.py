@@ -40,20 +40,48 @@ def copy_of_a_directory_joins_as_a_new_node() -> None:
         tap.ok({"log", "facts", "votes"} <= aside, "the original's files are kept", aside)
 
 
+def expect_refusal(c: Machines) -> None:
+    try:
+        c.restart(0).wait()
+        said = c.node(0).stderr()
+        c.kill(0)
+    except NotStarted as error:
+        said = str(error)
+    tap.ok("give each its own" in said, "the start fails", said)
+    tap.is_(list(directory(c, 0).glob("aside*")), [], "the files stay in place")
+
+
 def second_node_of_a_machine_cannot_use_the_directory() -> None:
     with Machines(1, disks=True) as c:
         c.leave(0)
         c.client_ports[0] = free_ports(1)[0]
-        try:
-            c.restart(0).wait()
-            said = c.node(0).stderr()
-            c.kill(0)
-        except NotStarted as error:
-            said = str(error)
-        tap.ok("give each its own" in said, "the start fails", said)
-        tap.is_(list(directory(c, 0).glob("aside*")), [], "the files stay in place")
+        expect_refusal(c)
+
+
+def directory_of_an_earlier_release_is_refused_at_another_address() -> None:
+    with Machines(1, disks=True) as c:
+        c.leave(0)
+        (directory(c, 0) / ".machine").unlink()
+        c.hosts[0] = "127.0.0.2"
+        expect_refusal(c)
+
+
+def moved_directory_without_its_owner_file_is_adopted() -> None:
+    with Machines(1, disks=True, fsync="always") as c:
+        values, was = store(c.node(0), records(b"key", 10)), c.node(0).cluster()["self"]
+        c.leave(0)
+        directory(c, 0).rename(directory(c, 9))
+        shutil.copytree(directory(c, 9), directory(c, 0))
+        (directory(c, 0) / "owner").unlink()
+        c.hosts[0] = "127.0.0.2"
+        c.restart(0)
+        c.synced()
+        tap.is_(c.node(0).cluster()["self"], was, "the node keeps its ID")
+        c.expect(values, "and its values")
 
 
 if __name__ == "__main__":
     run([copy_of_a_directory_joins_as_a_new_node,
-         second_node_of_a_machine_cannot_use_the_directory], sys.argv[1:])
+         second_node_of_a_machine_cannot_use_the_directory,
+         directory_of_an_earlier_release_is_refused_at_another_address,
+         moved_directory_without_its_owner_file_is_adopted], sys.argv[1:])

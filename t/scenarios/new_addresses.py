@@ -64,7 +64,8 @@ class Site(Cluster):
         return [node.cluster()["self"] for node in self.running()]
 
     def fill(self) -> dict:
-        poll(lambda: all(node.cluster()["quorum"] == "served" for node in self.running()))
+        tap.ok(poll(lambda: all(node.cluster()["quorum"] == "served" for node in self.running())),
+               "locks are served")
         return store(self.node(0), records(b"session:", 50) | records(b"lock:", 50))
 
     def expect(self, values: dict, name: str) -> None:
@@ -152,6 +153,22 @@ def new_node_at_a_former_address_takes_another_id() -> None:
         c.expect(values, "all keys are served")
 
 
+def node_of_another_installation_at_a_former_address_takes_no_id() -> None:
+    """That address is still a seed."""
+    with site(installation="first") as c:
+        c.start_all(0, 1, 2)
+        values, ids = c.fill(), c.ids()
+        c.kill(2)
+        c.move({2: 13, 3: 3})
+        c.publish(3)
+        stranger = c.start(3, installation="second")
+        c.restart(2)
+        tap.ok(poll(lambda: c.node(2).cluster()["quorum"] == "served"), "the moved node serves")
+        tap.is_(c.ids()[:3], ids, "it keeps its ID")
+        tap.is_(read(c.node(2), values), values, "and its keys")
+        tap.is_(stranger.proc.poll(), None, "the other node stays too")
+
+
 def memory_file_and_flash_file_start_at_a_new_address() -> None:
     for name, value in ("memory_file", "%s/items-%%d"), ("flash_path", "%s/flash-%%d:64m"):
         with site(data_dir=None, write_levels=None, write_level="all", replicas=2) as c:
@@ -172,4 +189,5 @@ if __name__ == "__main__":
     run([sessions_and_locks_outlast_new_addresses_of_all_nodes,
          guess_is_corrected_when_the_name_resolves, reboot_without_the_name_keeps_the_data,
          disk_of_another_machine_makes_a_new_node, new_node_at_a_former_address_takes_another_id,
+         node_of_another_installation_at_a_former_address_takes_no_id,
          memory_file_and_flash_file_start_at_a_new_address], sys.argv[1:])

@@ -112,6 +112,7 @@ event_report(struct cluster_io *g, const struct membership_event *e)
         duplicate_log_note(&g->duplicates, &e->info, &e->addr, now);
         if (e->info.id == g->self.id && g->config.id_taken != NULL) {
             /* Gossip may only remember this node's last run. An answer proves another process. */
+            g->twin = e->addr;
             cluster_conns_call(&g->conns, PEER_SYNC, &e->addr, 0);
         }
     }

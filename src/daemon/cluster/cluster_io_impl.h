@@ -50,6 +50,7 @@ struct cluster_io {
     bool                       is_up, leaves, has_left, has_exited;
     bool                       is_alone; /* logged; no node has joined since */
     struct addr                foreigner; /* has just answered for another installation */
+    struct addr                twin; /* has this node's ID, by the gossip of this cluster */
     struct addr                refuser; /* that node.refusal names; port 0: none */
     usec_t                     refresh_next; /* of seeds */
     /* Separate log rate limits, so that unreachable nodes do not hide misconfigured ones. */

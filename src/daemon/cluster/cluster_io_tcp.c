@@ -260,13 +260,14 @@ double_log(struct cluster_io *g, const struct addr *from)
     duplicate_log_note(&g->duplicates, &g->self, from, g->config.loop->now);
 }
 
-/* Handles a call that was answered under this node's ID. */
+/* Handles a call that was answered under this node's ID. A seed's address may belong to another
+ * cluster by now, so only a member counts. */
 static void
 double_follow(struct cluster_io *g, const struct cluster_conns_result *r)
 {
-    bool is_elsewhere = memcmp(&r->addr, &g->self.addr, sizeof r->addr) != 0;
+    bool is_member = memcmp(&r->addr, &g->twin, sizeof r->addr) == 0;
 
-    if (r->hello.nonce < g->self.nonce && is_elsewhere && g->config.id_taken != NULL) {
+    if (r->hello.nonce < g->self.nonce && is_member && g->config.id_taken != NULL) {
         g->config.id_taken(g->config.arg, &r->addr);
     } else if (r->hello.nonce != g->self.nonce) {
         double_log(g, &r->addr);

@@ -68,7 +68,8 @@ place_judge(const struct own_id *o, const struct last_place *last, uint64_t home
     return last->home == home && home != 0 ? VERDICT_KEEP : VERDICT_CLONE;
 }
 
-/* plain: the ID that earlier releases derive from the address. They keep no record. */
+/* plain: the ID that earlier releases derive from the address. They keep no record, so only an
+ * operator can tell a node that has moved from a clone. */
 static void
 directory_judge(struct own_id *o, struct vfs *v, const struct settings *s, node_id plain)
 {
@@ -76,13 +77,17 @@ directory_judge(struct own_id *o, struct vfs *v, const struct settings *s, node_
     bool is_named = false;
     node_id owner = datadir_owner(v, &is_named);
 
+    if (owner == 0 && last.of_address != 0) {
+        o->id = last.id; /* by removing "owner", an operator says that the data is this node's */
+        return;
+    }
     owner = owner != 0 ? owner : last.id;
     if (owner == 0 || is_named) {
         return;
     }
     enum verdict verdict = last.id == owner ? place_judge(o, &last, home_of(o, v))
                            : owner == plain || owner == o->of_address ? VERDICT_KEEP
-                                                                      : VERDICT_CLONE;
+                                                                      : VERDICT_NONE;
 
     if (verdict == VERDICT_KEEP) {
         o->id = owner;
