@@ -7,24 +7,10 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define NAME_MAX_BYTES 48
-
-/* Returns false without that folder. systemd separates several by colons. */
-static bool
-state_path_find(struct known_guard *g, const char *name)
-{
-    const char *state = getenv("STATE_DIRECTORY");
-
-    if (state == NULL || state[0] != '/' || strlen(state) + NAME_MAX_BYTES + 2 >= PATH_MAX) {
-        return false;
-    }
-    snprintf(g->path, sizeof g->path, "%.*s/.%s", (int)strcspn(state, ":"), state, name);
-    return true;
-}
 
 static bool
 guard_load(struct known_guard *g)
@@ -43,8 +29,8 @@ known_guards_keep_loopback(struct known_guards *k, struct settings *s)
     char name[NAME_MAX_BYTES];
 
     snprintf(name, sizeof name, SETTINGS_HAD_LOOPBACK, (long long)s->net.port);
-    if (settings_is_gateway(s) && state_path_find(&k->loopback, name) && guard_load(&k->loopback) &&
-        lacks_listen && !settings_is_local(s)) {
+    if (settings_is_gateway(s) && run_marker_find_state_path(name, k->loopback.path) &&
+        guard_load(&k->loopback) && lacks_listen && !settings_is_local(s)) {
         strcpy(s->net.listen, "127.0.0.1");
         log_line(LOG_LEVEL_WARNING,
                  "gateway: the setting listen is missing, but this gateway has served only its own "
@@ -64,7 +50,7 @@ known_guards_keep_logins(struct known_guards *k, struct node *n)
         return; /* it follows the nodes: node/session/no_users.h */
     }
     snprintf(name, sizeof name, SETTINGS_HAD_LOGINS, (long long)s->net.port);
-    if (!state_path_find(g, name) &&
+    if (!run_marker_find_state_path(name, g->path) &&
         !run_marker_find_path(s, has_disk ? s->disk.data_dir : NULL, name, g->path)) {
         g->path[0] = '\0'; /* the finding crashes_unknown has the remedy */
     }

@@ -15,13 +15,10 @@
 static bool
 path_find(const struct settings *s, char out[PATH_MAX])
 {
-    const char *state = getenv("STATE_DIRECTORY"); /* systemd separates several by colons */
+    char name[32];
 
-    if (state == NULL || state[0] != '/') {
-        return run_marker_find_path(s, NULL, "members", out);
-    }
-    return snprintf(out, PATH_MAX, "%.*s/.members-%lld", (int)strcspn(state, ":"), state,
-                    (long long)s->net.port) < PATH_MAX;
+    snprintf(name, sizeof name, "members-%lld", (long long)s->net.port);
+    return run_marker_find_state_path(name, out) || run_marker_find_path(s, NULL, "members", out);
 }
 
 static void

@@ -1,16 +1,8 @@
 #include "gateway/gateway_former.h"
-#include "base/hash.h"
+#include "cluster/seeds_digest.h"
 #include "settings/settings.h"
 
 #include <string.h>
-
-static uint64_t
-join_hash(const struct settings *s)
-{
-    char join[SETTINGS_TEXT_MAX];
-
-    return hash_bytes(join, strlen(settings_text(s, SETTING_join, join)));
-}
 
 static void
 member_add(struct gateway_former *f, const struct addr *addr)
@@ -23,7 +15,7 @@ member_add(struct gateway_former *f, const struct addr *addr)
 void
 gateway_former_init(struct gateway_former *f, const struct settings *s)
 {
-    *f = (struct gateway_former){ .settings = s, .first_join = join_hash(s) };
+    *f = (struct gateway_former){ .settings = s, .first_join = seeds_digest_of_join(s) };
 }
 
 void
@@ -68,7 +60,9 @@ bool
 gateway_former_write(const struct gateway_former *f, struct buf *out)
 {
     /* The next run has one of these two values of join, unless the gateway was moved. */
-    struct member_info info = { .id = 1, .nonce = f->first_join, .ready = join_hash(f->settings) };
+    struct member_info info = { .id = 1,
+                                .nonce = f->first_join,
+                                .ready = seeds_digest_of_join(f->settings) };
     struct gossip_message member = { .kind = GOSSIP_ALIVE, .info = &info };
     struct gossip_message origin = { .kind = GOSSIP_ORIGIN,
                                      .id = f->cluster,

@@ -40,7 +40,7 @@ class Replaced(Cluster):
                 any(self.cluster_ports[i].to_bytes(2, order) in path.read_bytes()
                     for order in ("little", "big")) for i in MEMBERS)
 
-        poll(lambda: all(map(has_both, ports)), 10)
+        tap.ok(poll(lambda: all(map(has_both, ports))), "the members are saved")
 
 
 @contextlib.contextmanager

@@ -92,6 +92,19 @@ run_marker_find_path(const struct settings *s, const char *data_dir, const char 
 }
 
 bool
+run_marker_find_state_path(const char *name, char out[PATH_MAX])
+{
+    const char *state = getenv("STATE_DIRECTORY"); /* systemd separates several by colons */
+
+    if (state != NULL && state[0] == '/' &&
+        snprintf(out, PATH_MAX, "%.*s/.%s", (int)strcspn(state, ":"), state, name) < PATH_MAX) {
+        return true;
+    }
+    out[0] = '\0';
+    return false;
+}
+
+bool
 run_marker_open(const struct settings *s, const char *data_dir, usec_t now, struct crash_times *ret)
 {
     const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK;

@@ -19,6 +19,9 @@ struct settings;
  * Returns false and errno if the folder cannot be used. data_dir may be NULL. */
 bool run_marker_find_path(const struct settings *s, const char *data_dir, const char *name,
                           char out[PATH_MAX]);
+/* Gets the path of ".NAME" in systemd's state directory, which outlasts a reboot. Returns false
+ * without that folder. */
+bool run_marker_find_state_path(const char *name, char out[PATH_MAX]);
 /* Marks this process as running, and gets the crashes since the last clean stop. data_dir may be
  * NULL. Returns false if the file cannot be used, so that crashes are unknown. Call once. */
 bool run_marker_open(const struct settings *s, const char *data_dir, usec_t now,

@@ -1,5 +1,5 @@
 #include "membership/decisions/membership_search.h"
-#include "base/hash.h"
+#include "cluster/seeds_digest.h"
 #include "membership/gossip/membership_members.h"
 #include "membership/knowledge/membership_identity.h"
 #include "membership/knowledge/membership_life.h"
@@ -19,14 +19,6 @@
 #define FOUND_AFTER      (12 * USEC_PER_SEC)   /* in which the missing seeds can start, or answer */
 #define SWEEP_AFTER      (200 * USEC_PER_MSEC) /* before it would found a cluster */
 
-static uint64_t
-join_hash(const struct membership *c)
-{
-    char join[SETTINGS_TEXT_MAX];
-
-    return hash_bytes(join, strlen(settings_text(c->settings, SETTING_join, join)));
-}
-
 void
 membership_search_init(struct membership *c, const struct membership_config *config)
 {
@@ -35,7 +27,7 @@ membership_search_init(struct membership *c, const struct membership_config *con
 
     s->is_skipped = config->skips_search;
     s->had_peers = config->had_peers;
-    s->first_join = join_hash(c);
+    s->first_join = seeds_digest_of_join(c->settings);
     c->self.search = s->is_skipped ? SEARCH_DONE : has_join ? SEARCH_MINORITY : SEARCH_MAJORITY;
     if (c->node != NULL) {
         atomic_store(&c->node->seeds, has_join ? JOIN_OK : JOIN_NONE); /* judged after recovery */
@@ -152,7 +144,8 @@ membership_search_save(const struct membership *c, struct buf *out)
 {
     const struct isolation *s = &c->search->isolation;
     /* The next run has one of these two values of join, unless the node was moved. */
-    struct member_info info = { .nonce = c->search->first_join, .ready = join_hash(c) };
+    struct member_info info = { .nonce = c->search->first_join,
+                                .ready = seeds_digest_of_join(c->settings) };
     struct gossip_message m = { .kind = GOSSIP_ALIVE, .info = &info };
     bool ok = true;
 

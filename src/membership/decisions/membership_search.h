@@ -7,8 +7,8 @@
  *
  * Those members follow the saved ring as GOSSIP_ALIVE, which older releases skip. Only the same
  * node with the same seeds calls them: a moved or copied directory must not merge two clusters.
- * Calls to them carry no invitation, so a stranger at such an address stays apart. A ring of 0.4.0
- * or earlier has no such list, so its own nodes count.
+ * A stranger at such an address stays apart; a node without a data directory accepts one that has
+ * the same seeds. A ring of 0.4.0 or earlier has no such list, so its own nodes count.
  *
  * Tested in t/unit/membership/membership_search.c, t/sim/promises and t/scenarios/isolation.py.
  */
