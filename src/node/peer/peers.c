@@ -93,6 +93,19 @@ before_find(struct before *b, node_id id)
     return b->next < b->count && b->at[b->next]->node == id ? b->at[b->next] : NULL;
 }
 
+/* Begins or prolongs the wait of start_wait.h. A process that keeps restarting must not hold
+ * commands for ever. */
+static void
+start_note(struct peers *p, usec_t now)
+{
+    const usec_t wait = START_SECONDS * USEC_PER_SEC;
+
+    p->start_wait_since = now < p->start_wait_until ? p->start_wait_since : now;
+    if (now - p->start_wait_since < wait) {
+        p->start_wait_until = now + wait;
+    }
+}
+
 /* Finds or creates the link to a node of the view. */
 static struct link *
 peers_link(struct peers *p, const struct view_node *n, struct before *was, usec_t now)
@@ -100,7 +113,7 @@ peers_link(struct peers *p, const struct view_node *n, struct before *was, usec_
     struct link *l = before_find(was, n->info.id);
 
     if (was->count > 0 && n->state < MEMBER_DEAD && (!l || l->expected != n->info.nonce)) {
-        p->start_wait_until = now + START_SECONDS * USEC_PER_SEC;
+        start_note(p, now);
     }
     if (l && memcmp(&l->addr, &n->info.addr, sizeof l->addr) != 0) {
         l->addr = n->info.addr; /* reconnect to the new address */

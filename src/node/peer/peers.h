@@ -116,7 +116,7 @@ struct peers {
     uint64_t          ring_number;   /* ring_number of the view */
     uint64_t          primaries;     /* digest of its rings, and of the nodes that serve */
     usec_t            ring_since;    /* when it changed */
-    usec_t            start_wait_until; /* after the last new process in a view: start_wait.h */
+    usec_t            start_wait_since, start_wait_until; /* start_wait.h */
     usec_t            invalidated_at; /* as a replica, unless 0: invalidation.h */
     unsigned          copies_flight; /* frames of records that are not acknowledged, */
     unsigned          copies_old;    /* ... and those sent under an older ring */
