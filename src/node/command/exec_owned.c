@@ -102,6 +102,13 @@ owned_check(struct exec_ctx *x, const struct command *c, const struct exec_origi
     return !w->node->wal || !wal_wait_reject(w, c, r);
 }
 
+static bool
+read_touches(const struct command *c)
+{
+    return op_has(c->op, CMD_READ) &&
+           (op_has(c->op, CMD_WRITE) || (c->op == OP_META_GET && command_has_flag(c, 'T')));
+}
+
 /* True if the reply says that a write has changed nothing, because of the key's state. */
 static bool
 reply_denies_write(const struct command *c, const struct reply *r)
@@ -122,14 +129,23 @@ reply_denies_write(const struct command *c, const struct reply *r)
 }
 
 /*
- * Reports an unknown outcome if a retry at level quorum has changed nothing. The first attempt may
- * have succeeded on an unacknowledged write that this node lacks. Clients may have read its result,
- * and it may yet arrive here. A delete of an absent key keeps its reply if it is replicated.
+ * Reports an unknown outcome if a retry has changed nothing, but the first attempt may have.
+ *
+ * At level quorum, that may have succeeded on an unacknowledged write that this node lacks. Clients
+ * may have read its result, and it may yet arrive here. A delete of an absent key keeps its reply
+ * if it is replicated.
+ *
+ * A read that touches is safe to repeat, so owned_check() has let it pass. That holds for a hit.
  */
 static void
-retry_check_reply(const struct exec_ctx *x, const struct command *c, struct reply *r)
+retry_check_reply(const struct exec_ctx *x, const struct command *c, usec_t tried_at,
+                  struct reply *r)
 {
-    if (x->acks.level != WRITE_LEVEL_QUORUM || x->acks.count > 0 || !reply_denies_write(c, r)) {
+    bool may_lack_write = x->acks.level == WRITE_LEVEL_QUORUM && x->acks.count == 0;
+    bool may_be_wrong = read_touches(c) ? r->code == RPL_MISS && retry_may_repeat(x, c, tried_at)
+                                        : may_lack_write && reply_denies_write(c, r);
+
+    if (!may_be_wrong) {
         return;
     }
     if (r->code == RPL_HIT && r->pinned) {
@@ -159,7 +175,7 @@ exec_owned(struct exec_origin *from, const struct command *c, struct reply *r)
             hotkeys_command(x.worker, c, r, c->value_len | r->value_len);
         }
         if (__builtin_expect(from->tried_at != 0, 0) && !from->item) {
-            retry_check_reply(&x, c, r);
+            retry_check_reply(&x, c, from->tried_at, r);
         }
     } else {
         store_drop(x.worker->ctx, item);

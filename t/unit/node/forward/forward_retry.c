@@ -517,6 +517,34 @@ Test(forward_retry, retry_at_quorum_does_not_deny_that_the_first_attempt_took_ef
     }
 }
 
+/* The first attempt has changed the expiry time on the other side, where the key lives on. */
+Test(forward_retry, retry_in_a_minority_does_not_deny_a_touch)
+{
+    static const struct {
+        const char *why, *before, *after;
+        bool        has_copy;
+        const char *want;
+    } row[] = {
+        { "touch", "touch", " 100\r\n", false, UNKNOWN },
+        { "mg", "mg", " T100\r\n", false, UNKNOWN },
+        { "gat", "gat 100", "\r\n", false, UNKNOWN },
+        { "a hit is right after either attempt", "mg", " T100\r\n", true, "HD\r\n" },
+        { "a plain read may miss", "mg", " v\r\n", false, "EN\r\n" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
+        m.held[1][0] = m.held[1][2] = !row[i].has_copy;
+        EXPECT_TEXT(say("set", " 0 0 1\r\nx\r\n"), "STORED\r\n", "%s", row[i].why);
+        m.mute[0][1] = true;
+        EXPECT_TEXT(say(row[i].before, row[i].after), "", "%s: its reply is lost", row[i].why);
+        m.minority = true;
+        fail_over();
+        EXPECT_TEXT(answer(), row[i].want, "%s: %s", row[i].why, answer());
+        end();
+        begin();
+    }
+}
+
 /* The refusal for lack of a quorum means "not executed". */
 Test(forward_retry, retry_without_a_quorum_has_an_unknown_outcome)
 {
