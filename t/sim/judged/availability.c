@@ -36,12 +36,21 @@ time_of(const struct call *c)
     return c->ended - REPLY_TAKES > began ? c->ended - REPLY_TAKES : began;
 }
 
-/* True if the first stop follows a scale-down so closely that both look like one shutdown. */
+/* True if the first stop and an earlier scale-down count as one shutdown: it follows closely, or
+ * the other nodes have no room for the keys above level one. */
 static bool
 follows_stops(const struct judge *j, const struct episode *e)
 {
-    return e != j->scenario->episode && scenario_is_turnover(e[-1].failure) &&
-           e->began < e[-1].ended + SERIES_PAUSE;
+    const struct scenario *s = j->scenario;
+    bool lacks_room = s->has_safe_pages && 2 * (scenario_count(e->members) - 1) < s->nodes;
+
+    for (const struct episode *before = s->episode; before < e; before++) {
+        if (scenario_is_turnover(before->failure) &&
+            (lacks_room || (before + 1 == e && e->began < before->ended + SERIES_PAUSE))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Returns the last event after which the call's key has to be served within SERVES. Once keys at
