@@ -51,6 +51,7 @@ struct one {
     bool                searches; /* its next run starts isolated, as the daemon does */
     bool                has_disk; /* it has its records in its next run, */
     bool                has_memfile; /* or it has them in a memory file, */
+    usec_t              records_at; /* ... as they were then; 0: at its start */
     struct buf          facts;    /* ... with these */
     struct buf          votes;    /* ... and these */
     uint64_t            votes_saved;
@@ -408,7 +409,8 @@ start(int i)
         old_release_act(n->control, 1, world.now);
     }
     if (n->has_disk) {
-        struct last_run_files files = { .disk = { .until = world.now,
+        usec_t until = n->records_at != 0 ? n->records_at : world.now;
+        struct last_run_files files = { .disk = { .until = until,
                                                   .ring = slice_of(n->facts.ptr, n->facts.len) } };
 
         (void)membership_resume(n->control, &files, world.now);

@@ -12,6 +12,8 @@
 #define FIRST_RUN   (OWES_REPAIR - 4)
 #define SEEDS       (OWES_REPAIR - 5)
 #define HIDDEN      (OWES_REPAIR - 6)
+#define STALE_FROM  (OWES_REPAIR - 7)
+#define STALE_UNTIL (OWES_REPAIR - 8)
 
 /* Keeps the earliest of the saved times. */
 static void
@@ -45,6 +47,10 @@ digest_read(struct saved_run *r, uint64_t digest, uint64_t value)
         r->seeds = (uint32_t)~value;
     } else if (digest == HIDDEN) {
         r->hidden_until = ~value;
+    } else if (digest == STALE_FROM) {
+        time_lower(&r->stale_from, ~value);
+    } else if (digest == STALE_UNTIL) {
+        time_lower(&r->stale_until, ~value);
     } else if (digest != 0) {
         time_lower(&r->whole_at, digest);
         time_lower(&r->covered_at, value != 0 ? value : digest);
@@ -89,6 +95,8 @@ saved_run_write(const struct saved_run *r, struct buf *out)
         mark_add(r->has_disk, SEEDS, ~(uint64_t)r->seeds, out) &&
         mark_add(r->covered_at != 0, (uint64_t)r->whole_at, (uint64_t)r->covered_at, out) &&
         mark_add(r->complete_until != 0 || r->is_foreign, 0, (uint64_t)r->complete_until, out) &&
+        mark_add(r->stale_until != 0, STALE_FROM, ~(uint64_t)r->stale_from, out) &&
+        mark_add(r->stale_until != 0, STALE_UNTIL, ~(uint64_t)r->stale_until, out) &&
         mark_add(r->awaited.count > 0, HIDDEN, ~r->hidden_until, out);
 
     for (unsigned word = 0; ok && word < VIEW_QUORUM_WORDS; word++) {

@@ -25,6 +25,8 @@ struct saved_run {
     uint32_t seeds;                     /* cluster_member_seeds() */
     usec_t whole_at;                    /* the cluster is degraded since then, */
     usec_t covered_at;                  /* ... and not counting replaced members, since then */
+    usec_t stale_from;                  /* its records may have lacked the writes since then, */
+    usec_t stale_until;                 /* ... until it had compared them by then */
     usec_t complete_until;              /* membership_complete_saved() */
     bool is_foreign;                    /* membership_complete.h */
     uint64_t former[VIEW_QUORUM_WORDS]; /* membership_former_keys.h */

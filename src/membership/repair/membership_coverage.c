@@ -1,4 +1,5 @@
 #include "membership/repair/membership_coverage.h"
+#include "base/num.h"
 #include "membership/gossip/membership_barrier.h"
 #include "membership/knowledge/membership_life.h"
 #include "membership/knowledge/membership_ring.h"
@@ -11,6 +12,7 @@
 #include <assert.h>
 
 #define KEEP_AFTER (60 * USEC_PER_SEC) /* for the other nodes to finish their offers */
+#define LOG_LAG    (60 * USEC_PER_SEC) /* a crash loses no older change of the records */
 
 void
 membership_coverage_on_records(struct membership *c, usec_t sure_until, usec_t whole_at,
@@ -34,6 +36,10 @@ membership_coverage_save(const struct membership *c, struct saved_run *next)
 {
     const struct membership_coverage *s = c->coverage;
 
+    if (s->stale_from < s->stale_until && s->stale_from < s->uncovered.clear_at) {
+        next->stale_from = membership_clock_past(c, s->stale_from);
+        next->stale_until = membership_clock_past(c, s->stale_until);
+    }
     if (s->degraded.is_open) {
         next->whole_at = membership_clock_past(c, s->degraded.clear_at);
         next->covered_at =
@@ -96,6 +102,22 @@ lapse_step(struct membership *c, struct membership_lapse *l, bool is_informed, b
     return was_open && !l->is_open;
 }
 
+/* Lapses with unverified records count as one while a crash may go back to the earlier. */
+static void
+stale_step(struct membership *c, usec_t now)
+{
+    struct membership_coverage *s = c->coverage;
+    bool continues = s->is_stale || (s->stale_until != 0 && now - s->stale_until < LOG_LAG);
+
+    if (c->anti_entropy->unverified) {
+        assert(s->uncovered.is_open);
+        s->stale_from = num_min_i64(continues ? s->stale_from : now, s->uncovered.clear_at);
+    } else if (s->is_stale) {
+        s->stale_until = now;
+    }
+    s->is_stale = c->anti_entropy->unverified;
+}
+
 /* Returns since when this node is part of a cluster, or has seeds that name one; INT64_MAX: it is
  * on its own. */
 static usec_t
@@ -124,6 +146,7 @@ membership_coverage_step(struct membership *c, usec_t now)
     if (lapse_step(c, &s->uncovered, node_is_informed(c, true), late, now)) {
         s->in_sync_at = now;
     }
+    stale_step(c, now);
     if (!s->uncovered.is_open) {
         membership_former_keys_forget(c);
     }

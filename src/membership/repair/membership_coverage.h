@@ -2,6 +2,10 @@
  * membership_coverage.h - tracks since when this node or another may have missed writes.
  *
  * The views tell the workers those times, and which nodes are behind (resync/repair.h).
+ *
+ * Invariant: the time that a node claims for its records is one at which they lacked no write. A
+ * crash can leave it with the records of an earlier time than its saved ring. If it was comparing
+ * them then, they count only up to the start of that lapse, although the lapse has ended since.
  */
 #pragma once
 #include "membership/knowledge/saved_run.h"
@@ -20,6 +24,9 @@ struct membership_coverage {
     struct membership_lapse degraded;  /* a member is away, or this node is not in sync */
     struct membership_lapse uncovered; /* the same, apart from replaced members */
     usec_t in_sync_at;                 /* the end of the last of those; 0: none has ended */
+    bool is_stale;                     /* it had unverified records at the last step */
+    usec_t stale_from;                 /* the start of the lapse in which it last had some, */
+    usec_t stale_until;                /* ... and when they were gone; 0: never */
     usec_t informed_until;             /* it has got every flush_all up to this time, */
     bool informed;                     /* ... or up to now */
     usec_t grown_at;                   /* struct view */

@@ -38,6 +38,8 @@ static void
 run_restore(struct membership *c, usec_t until, usec_t last_record, usec_t now)
 {
     const struct saved_run *r = &c->saved->run;
+    bool may_be_stale = !r->is_clean && last_record <= r->stale_until;
+    usec_t had_all = may_be_stale ? time_limit(r->stale_from, last_record) : last_record;
 
     if (r->is_clean) {
         membership_stand_in_restore(c, r->complete_ring);
@@ -53,8 +55,8 @@ run_restore(struct membership *c, usec_t until, usec_t last_record, usec_t now)
         membership_complete_restore_foreign(c);
     }
     membership_former_keys_restore(c, r->former);
-    membership_coverage_on_records(c, until, time_limit(r->whole_at, last_record),
-                                   time_limit(r->covered_at, last_record));
+    membership_coverage_on_records(c, until, time_limit(r->whole_at, had_all),
+                                   time_limit(r->covered_at, had_all));
     if (r->complete_until != 0) {
         membership_complete_restore(c, time_limit(r->complete_until, last_record));
     }

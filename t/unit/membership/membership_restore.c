@@ -202,6 +202,53 @@ Test(membership_restore, node_restarted_alone_verifies_its_records)
     cr_expect(eq(int, world.node[1].rejoined + world.node[2].rejoined, 0));
 }
 
+static void
+set_unverified(bool has_any)
+{
+    struct membership_out out;
+
+    world.node[0].offers_late = has_any;
+    work(0, &out);
+    obey(0, &out);
+}
+
+/* Node 0 compares for 30 s. Its saved ring is current, but a crash takes its last changes. */
+Test(membership_restore, records_from_a_comparison_count_only_up_to_its_start)
+{
+    static const struct {
+        unsigned records, counts; /* seconds after the comparison has begun */
+        bool compares_again;
+        const char *why;
+    } row[] = {
+        { 29, 0, false, "some of them were outdated then" },
+        { 29, 0, true, "a second comparison does not hide the first" },
+        { 35, 35, false, "they were all verified by then" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        outage(0, 0);
+        pass(100 * SEC);
+        usec_t began = world.now;
+
+        for (unsigned round = 0; round < 2; round++) {
+            set_unverified(round == 0 || row[i].compares_again);
+            pass(round == 0 ? 30 * SEC : SEC);
+            set_unverified(false);
+            pass(5 * SEC);
+        }
+        cr_assert(eq(i64, world.node[0].view->degraded_at, 0), "%s", row[i].why);
+        stop(0);
+        world.node[0].records_at = began + row[i].records * SEC;
+        start_again(0);
+        pass(100 * MSEC);
+        usec_t counts = world.node[0].view->degraded_at - began;
+
+        cr_expect(epsilon_eq(dbl, (double)counts / SEC, row[i].counts, 1), "%s", row[i].why);
+        teardown();
+        setup();
+    }
+}
+
 /* A node hears that another one is there, and nothing of the ring. */
 static void
 hear_of(int i, int peer)

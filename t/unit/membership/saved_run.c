@@ -81,6 +81,8 @@ Test(saved_run, each_field_survives_a_round_trip)
     struct saved_run was = released;
 
     was.hidden_until = 21;
+    was.stale_from = 22;
+    was.stale_until = 23;
     was.awaited = (struct array){ .items = nodes, .count = 2 };
     struct saved_run is = run_of(file_of(&was));
 
@@ -88,6 +90,7 @@ Test(saved_run, each_field_survives_a_round_trip)
     cr_expect(is.first_run == 11 && is.seeds == 12 && is.whole_at == 13 && is.covered_at == 14);
     cr_expect(is.complete_until == 15 && !is.is_foreign && is.complete_ring == 18);
     cr_expect(is.had_all_until == 19 && is.delivered_until == 20 && is.hidden_until == 21);
+    cr_expect(is.stale_from == 22 && is.stale_until == 23);
     cr_expect_eq(memcmp(is.former, was.former, sizeof is.former), 0);
     cr_assert_eq(is.awaited.count, 2);
     cr_expect_eq(memcmp(is.awaited.items, nodes, sizeof nodes), 0);
