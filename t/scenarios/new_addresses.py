@@ -21,6 +21,9 @@ from machines import read, records, run, store  # noqa: E402
 from network import Network  # noqa: E402
 
 MACHINES = 4
+# As the systemd unit does with ProcSubset=pid. Without that capability, it hides /proc/self/net too.
+HIDE_PROC = ["setpriv", "--bounding-set=-net_admin", "unshare", "--mount", "sh", "-c",
+             'mount -t proc -o subset=pid proc /proc && exec "$@"', "sh"]
 
 
 class Site(Cluster):
@@ -32,7 +35,7 @@ class Site(Cluster):
                     "write_levels": "session:=all,lock:=quorum", **settings}
         super().__init__(0, "-t", "1", "-l", "0.0.0.0", wait=False, **settings)
         self.hosts = list(network.hosts)
-        self.under = [network.under(i) for i in range(MACHINES)]
+        self.under = [[*network.under(i), *HIDE_PROC] for i in range(MACHINES)]
         self.client_ports, self.cluster_ports = [11211] * MACHINES, [21211] * MACHINES
         self.nodes = [None] * MACHINES
 

@@ -15,6 +15,7 @@
 #define MAC_BYTES     6u
 #define HARDWARE_MAX  32u /* bytes of the kernel's longest hardware address */
 #define ADDRESSES_MAX 64u
+#define INDEX_MAX     4096 /* the devices of a machine get the first ones */
 
 /* A set, because a bond or a virtual function repeats the address of another interface. */
 struct addresses {
@@ -55,29 +56,24 @@ interface_read(int fd, struct ifreq request, struct addresses *permanent, struct
     }
 }
 
-/* The systemd unit allows no netlink socket, and hides /proc/net. */
+/* Tries each index: the systemd unit allows no netlink socket, and hides the list in /proc. */
 static uint64_t
 interfaces_hash(void)
 {
     struct addresses permanent = {}, current = {};
-    FILE *list = fopen("/proc/self/net/dev", "re");
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    char line[512];
 
-    while (list != NULL && fd >= 0 && fgets(line, sizeof line, list) != NULL) {
-        struct ifreq request = {};
+    if (fd < 0) {
+        return 0;
+    }
+    for (int index = 1; index <= INDEX_MAX; index++) {
+        struct ifreq request = { .ifr_ifindex = index };
 
-        static_assert(IFNAMSIZ == 16);
-        if (strchr(line, ':') != NULL && sscanf(line, " %15[^:]", request.ifr_name) == 1) {
+        if (ioctl(fd, SIOCGIFNAME, &request) == 0) {
             interface_read(fd, request, &permanent, &current);
         }
     }
-    if (list != NULL) {
-        (void)fclose(list);
-    }
-    if (fd >= 0) {
-        (void)close(fd);
-    }
+    (void)close(fd);
     const struct addresses *used = permanent.count > 0 ? &permanent : &current;
     uint64_t sum = 0;
 
