@@ -157,6 +157,17 @@ Test(forward_retry, wait_after_a_start_ends_without_a_failover)
     EXPECT_TEXT(answer(), "SERVER_ERROR the owner of the key is not reachable\r\n", "it fails");
 }
 
+Test(forward_retry, node_that_keeps_restarting_does_not_hold_a_command_for_ever)
+{
+    start_beside_an_absent_primary();
+    for (unsigned i = 0; i < 2 * START_SECONDS; i++) {
+        m.dead[2] = m.has_left[2] = i % 2 == 0;
+        mesh_settle(&m);
+        pass(USEC_PER_SEC);
+    }
+    EXPECT_TEXT(answer(), "SERVER_ERROR the owner of the key is not reachable\r\n", "it fails");
+}
+
 /* The node died after it did what was asked, and before it said so: a counter counts once. */
 Test(forward_retry, retry_does_not_execute_twice)
 {
