@@ -5,10 +5,7 @@
  */
 #pragma once
 #include "base/hash.h"
-#include "settings/settings.h"
 #include "types/cluster.h"
-
-#include <string.h>
 
 /* Returns CLUSTER_SEEDS_DIGEST or more, whatever the order. Without an address, returns
  * CLUSTER_SEEDS_UNKNOWN. */
@@ -22,13 +19,4 @@ seeds_digest_of(const struct addr *addr, size_t count)
     }
     return count > 0 ? CLUSTER_SEEDS_DIGEST + (uint32_t)(sum % (UINT32_MAX - CLUSTER_SEEDS_DIGEST))
                      : CLUSTER_SEEDS_UNKNOWN;
-}
-
-/* The same for the setting's text, by which a process notices a change since its last run. */
-static inline uint64_t
-seeds_digest_of_join(const struct settings *s)
-{
-    char join[SETTINGS_TEXT_MAX];
-
-    return hash_bytes(join, strlen(settings_text(s, SETTING_join, join)));
 }

@@ -1,6 +1,6 @@
 #include "gateway/gateway_former.h"
-#include "cluster/seeds_digest.h"
 #include "settings/settings.h"
+#include "settings/settings_cluster.h"
 
 #include <string.h>
 
@@ -15,7 +15,7 @@ member_add(struct gateway_former *f, const struct addr *addr)
 void
 gateway_former_init(struct gateway_former *f, const struct settings *s)
 {
-    *f = (struct gateway_former){ .settings = s, .first_join = seeds_digest_of_join(s) };
+    *f = (struct gateway_former){ .settings = s, .first_join = settings_cluster_hash_join(s) };
 }
 
 void
@@ -62,7 +62,7 @@ gateway_former_write(const struct gateway_former *f, struct buf *out)
     /* The next run has one of these two values of join, unless the gateway was moved. */
     struct member_info info = { .id = 1,
                                 .nonce = f->first_join,
-                                .ready = seeds_digest_of_join(f->settings) };
+                                .ready = settings_cluster_hash_join(f->settings) };
     struct gossip_message member = { .kind = GOSSIP_ALIVE, .info = &info };
     struct gossip_message origin = { .kind = GOSSIP_ORIGIN,
                                      .id = f->cluster,

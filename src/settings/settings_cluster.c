@@ -1,4 +1,5 @@
 #include "settings/settings_cluster.h"
+#include "base/hash.h"
 #include "settings/pools_file.h"
 #include "settings/write_level.h"
 
@@ -110,4 +111,12 @@ settings_refuse(const struct settings *s, struct err_detail *d)
     f.arg = d;
     pools_free(pools_file_parse(&f));
     return f.errors > 0 ? ERR_INVALID : ERR_OK;
+}
+
+uint64_t
+settings_cluster_hash_join(const struct settings *s)
+{
+    char join[SETTINGS_TEXT_MAX];
+
+    return hash_bytes(join, strlen(settings_text(s, SETTING_join, join)));
 }

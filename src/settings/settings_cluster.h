@@ -20,3 +20,6 @@ void settings_cluster_put(struct settings *s, const struct cluster_config *c);
  * must outlive their readers. */
 void settings_cluster_publish(struct settings *s, const struct cluster_config *c,
                               const char *levels, const struct pools *pools);
+
+/* Returns a hash of the setting join, by which a process notices a change since its last run. */
+uint64_t settings_cluster_hash_join(const struct settings *s);

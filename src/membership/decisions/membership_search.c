@@ -1,5 +1,4 @@
 #include "membership/decisions/membership_search.h"
-#include "cluster/seeds_digest.h"
 #include "membership/gossip/membership_members.h"
 #include "membership/knowledge/membership_identity.h"
 #include "membership/knowledge/membership_life.h"
@@ -7,6 +6,7 @@
 #include "membership/knowledge/membership_saved.h"
 #include "node/core/node.h"
 #include "proto/gossip_codec.h"
+#include "settings/settings_cluster.h"
 
 #include <assert.h>
 
@@ -27,7 +27,7 @@ membership_search_init(struct membership *c, const struct membership_config *con
 
     s->is_skipped = config->skips_search;
     s->had_peers = config->had_peers;
-    s->first_join = seeds_digest_of_join(c->settings);
+    s->first_join = settings_cluster_hash_join(c->settings);
     c->self.search = s->is_skipped ? SEARCH_DONE : has_join ? SEARCH_MINORITY : SEARCH_MAJORITY;
     if (c->node != NULL) {
         atomic_store(&c->node->seeds, has_join ? JOIN_OK : JOIN_NONE); /* judged after recovery */
@@ -145,7 +145,7 @@ membership_search_save(const struct membership *c, struct buf *out)
     const struct isolation *s = &c->search->isolation;
     /* The next run has one of these two values of join, unless the node was moved. */
     struct member_info info = { .nonce = c->search->first_join,
-                                .ready = seeds_digest_of_join(c->settings) };
+                                .ready = settings_cluster_hash_join(c->settings) };
     struct gossip_message m = { .kind = GOSSIP_ALIVE, .info = &info };
     bool ok = true;
 
