@@ -32,9 +32,7 @@ known_guards_keep_loopback(struct known_guards *k, struct settings *s)
     if (settings_is_gateway(s) && run_marker_find_state_path(name, k->loopback.path) &&
         guard_load(&k->loopback) && lacks_listen && !settings_is_local(s)) {
         strcpy(s->net.listen, "127.0.0.1");
-        log_line(LOG_LEVEL_WARNING,
-                 "gateway: the setting listen is missing, but this gateway has served only its own "
-                 "machine; listening on 127.0.0.1, set listen = * to admit other machines");
+        k->has_set_listen = true;
     }
 }
 
@@ -99,6 +97,11 @@ known_guards_watch(struct known_guards *k, const struct node *n, struct file_wat
 {
     const struct settings *s = n->settings;
 
+    if (k->has_set_listen) {
+        log_line(LOG_LEVEL_WARNING,
+                 "gateway: the setting listen is missing, but this gateway has served only its own "
+                 "machine; listening on 127.0.0.1, set listen = * to admit other machines");
+    }
     k->loopback.is_wanted =
         (s->auth.tenant[0] != '\0' || k->loopback.is_own) && settings_is_local(s);
     return guard_watch(&k->logins, w) && guard_watch(&k->loopback, w);

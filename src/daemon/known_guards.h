@@ -28,13 +28,15 @@ struct known_guard {
 /* Starts zeroed. */
 struct known_guards {
     struct known_guard logins, loopback;
+    bool has_set_listen;
 };
 
 /* Sets listen to loopback if a gateway has lost that setting. Call before ports are opened. */
 void known_guards_keep_loopback(struct known_guards *k, struct settings *s);
 /* Tells the node if it has required logins. Call as the final user, before clients are served. */
 void known_guards_keep_logins(struct known_guards *k, struct node *n);
-/* Lets w write and remove the files. Returns false as file_watch_add() does. */
+/* Logs a change of listen, and lets w write and remove the files.
+ * Returns false as file_watch_add() does. */
 bool known_guards_watch(struct known_guards *k, const struct node *n, struct file_watch *w);
 /* Follows a change of the settings. */
 void known_guards_follow(struct known_guards *k, const struct node *n, struct file_watch *w);

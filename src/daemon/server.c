@@ -194,7 +194,6 @@ server_open_http(struct server *srv, struct err_detail *d)
 static err_t
 server_open_ports(struct server *srv, struct err_detail *d)
 {
-    known_guards_keep_loopback(&srv->guards, srv->settings);
     err_t e = acceptor_open(&srv->acceptor, srv->node, srv->certs, &srv->loop, d);
 
     e = e ? e : udp_open(&srv->udp, srv->node, d);
@@ -504,6 +503,7 @@ server_run(struct settings *settings)
     static struct server srv; /* large, and there is only one */
     int code;
 
+    known_guards_keep_loopback(&srv.guards, settings); /* a reload compares with the result */
     srv.reload = config_reload_new(settings);
     if (srv.reload == NULL) {
         log_line(LOG_LEVEL_ERROR, "%s", err_text(ERR_NOMEM));

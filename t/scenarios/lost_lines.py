@@ -119,6 +119,15 @@ def accepts(address):
         return probe.connect_ex((address, 11211)) == 0
 
 
+def expect_no_restart_for_listen(gateway, conf):
+    was = conf.read_text()
+    conf.write_text(was.replace("#listen", "listen = 127.0.0.1") + "slow_log = 123ms\n")
+    gateway.proc.send_signal(signal.SIGHUP)
+    assert gateway.logs("slow_log changed"), gateway.stderr()
+    tap.ok("needs a restart" not in gateway.stderr(),
+           "the restored line needs no restart", gateway.stderr())
+
+
 def gateway_of_a_team_stays_on_loopback():
     with private_address() as address, Site() as site:
         if not address:
@@ -135,6 +144,8 @@ def gateway_of_a_team_stays_on_loopback():
                 assert poll(lambda: serves(gateway))
                 if not accepts(address):
                     assert line[0] != "#" or gateway.logs("the setting listen is missing")
+                    if line[0] == "#":
+                        expect_no_restart_for_listen(gateway, site.top / machine / conf.name)
                     return False
                 said = "(listen = *) has the keys of the tenant shop, without a login"
                 tap.ok(gateway.logs(said) and poll(lambda: said in site.ctl("status")[1]),

@@ -21,7 +21,7 @@ from machines import read, records, run, store  # noqa: E402
 from network import Network  # noqa: E402
 
 MACHINES = 4
-# As the systemd unit does with ProcSubset=pid. Without that capability, it hides /proc/self/net too.
+# As ProcSubset=pid in the systemd unit. Without that capability, it also hides /proc/self/net.
 HIDE_PROC = ["setpriv", "--bounding-set=-net_admin", "unshare", "--mount", "sh", "-c",
              'mount -t proc -o subset=pid proc /proc && exec "$@"', "sh"]
 
