@@ -32,6 +32,7 @@ known_guards_keep_loopback(struct known_guards *k, struct settings *s)
     if (settings_is_gateway(s) && run_marker_find_state_path(name, k->loopback.path) &&
         guard_load(&k->loopback) && lacks_listen && !settings_is_local(s)) {
         strcpy(s->net.listen, "127.0.0.1");
+        s->chosen[SETTING_listen] = true;
         k->has_set_listen = true;
     }
 }
