@@ -1,6 +1,7 @@
 #include "node/peer/link_route.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
+#include "settings/write_level.h"
 
 #include <string.h>
 
@@ -322,11 +323,13 @@ may_blame_peer(const struct peers *p, usec_t now)
     return link_route_reaches_most(p, now) || reach_count(p, now).live == 2;
 }
 
-/* True if gossip finds no fault with two or more other nodes, but none of them can be reached. */
+/* True if gossip finds no fault with other nodes, but none of them can be reached, so that this
+ * node may go out. Beside a single peer, membership_unreachable.h chooses the higher id. */
 static bool
 links_all_fail(const struct peers *p, usec_t now)
 {
     unsigned failing = 0;
+    bool has_lower_id = false; /* one of them; a view is sorted by id */
 
     for (unsigned i = 0; i < p->at_count; i++) {
         const struct view_node *n = &p->worker->view->node[i];
@@ -334,9 +337,12 @@ links_all_fail(const struct peers *p, usec_t now)
         if (link_works(p->at[i], now)) {
             return false;
         }
-        failing += p->at[i] && n->state == MEMBER_ALIVE && member_knows_relays(n);
+        if (p->at[i] && n->state == MEMBER_ALIVE && member_knows_relays(n)) {
+            failing++;
+            has_lower_id |= n->serving && i < p->worker->view->self;
+        }
     }
-    return failing >= 2;
+    return failing >= 2 || (has_lower_id && write_level_may_exceed_one(p->worker->node->settings));
 }
 
 /* Returns for how long a peer may be silent on all routes. */

@@ -342,3 +342,23 @@ Test(link_route, node_that_is_about_to_be_taken_out_acknowledges_no_write)
     }
     cr_expect(write_is_stored_after(0) && write_is_stored_after(0), "a partition");
 }
+
+/* Its failover would undo the writes at one that it has acknowledged alone. */
+Test(link_route_pair, only_the_node_that_will_go_out_expects_its_failover)
+{
+    mesh_init(&m, 2, (const char *const[]){ "write_level=all", NULL });
+    m.replicas = 2;
+    mesh_settle_and_sweep(&m);
+    m.cut[0][1] = m.cut[1][0] = true;
+    mesh_break(&m, 0, 1);
+    mesh_break(&m, 1, 0);
+    for (unsigned i = 0; i < 2; i++) {
+        struct worker *w = m.node[i].worker;
+        struct view *v = (struct view *)(uintptr_t)w->view;
+
+        member_level_set(&v->node[1 - v->self].info, MEMBER_LEVEL);
+        link_route_watch_self(w->peers, m.node[i].now);
+        cr_expect(eq(int, w->node->failover_is_near, mesh_id(i) > mesh_id(1 - i)), "node %u", i);
+    }
+    mesh_fini(&m);
+}
