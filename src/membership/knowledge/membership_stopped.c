@@ -138,16 +138,16 @@ census_take(const struct membership *c)
     return sum;
 }
 
-/* True if the nodes that stay are too few for any quorum key. A drain would leave them the only
- * copies and votes, whereas most replicas can return after a shutdown, whichever machine fails to
- * boot. New nodes cannot take these votes too: they could not tell that return from a cut. */
+/* True if a shutdown in turn leaves too few nodes for any quorum key. A drain would leave them the
+ * only copies and votes, whereas most replicas can return, whichever machine fails to boot. Nodes
+ * that stop at once while others go on are a scale-down, and new machines may follow. */
 static bool
 quorum_needs_places(const struct membership *c)
 {
     struct census n = census_take(c);
 
     return c->view->quorum.is_used && c->view->quorum.owners_max == 0 && c->view->replicas > 2 &&
-           n.placed > 2 && 2 * n.staying <= c->view->replicas;
+           n.placed > 2 && n.down > 0 && 2 * n.staying <= c->view->replicas;
 }
 
 /* True if several nodes are stopped, or one has been absent since all were. A node that has lost

@@ -278,17 +278,34 @@ Test(membership_stopped, stop_that_leaves_too_few_nodes_for_a_quorum_keeps_its_p
     cr_expect(eq(int, quorum_status_of(world.node[1].view).keys, QUORUM_STATUS_SERVED));
 }
 
-Test(membership_stopped, most_nodes_that_stop_at_once_keep_their_votes)
+static void
+two_of_three_stop_at_once(bool is_full)
 {
     struct membership_out out;
 
-    cluster_with_disks(3, "3", "quorum", false);
+    cluster_with_disks(3, "3", "quorum", is_full);
     replace_late();
     membership_leave(world.node[0].control, false, world.now, &out);
     obey(0, &out);
     stop_cleanly(1, false);
+    pass(5 * SEC);
     cr_assert(membership_has_left(world.node[0].control));
     stop(0);
+}
+
+Test(membership_stopped, new_nodes_replace_most_nodes_that_have_stopped_at_once)
+{
+    two_of_three_stop_at_once(false);
+    start_with_all_seeds(3);
+    start_with_all_seeds(4);
+    pass(10 * SEC);
+    agree(3, 3);
+    cr_expect(eq(int, quorum_status_of(world.node[4].view).keys, QUORUM_STATUS_SERVED));
+}
+
+Test(membership_stopped, most_full_nodes_that_stop_at_once_keep_their_votes)
+{
+    two_of_three_stop_at_once(true);
     stop_in_turn(2, 3, 0);
     start_with_all_seeds(0);
     start_with_all_seeds(1);
