@@ -239,6 +239,23 @@ self_is_settled(const struct membership *c)
     return c->self.phase != PHASE_JOINING && !membership_anti_entropy_may_lack_writes(c);
 }
 
+/* True if this node takes over in v, and has copied all its keys from nodes that have every
+ * acknowledged write. It then has them too, even if it never saw most of their owners serve. */
+static bool
+self_inherits(const struct membership *c, const struct view *v)
+{
+    const struct view *before = c->view;
+    bool takes_over = v->quorum.follows && !view_is_serving(before) && view_is_serving(v);
+    bool has_copied = c->anti_entropy->copied && c->anti_entropy->caught_up && self_is_settled(c);
+
+    for (const struct view_node *n = before->node; n < before->node + before->count; n++) {
+        if (n->serving && (n->info.ring_ops & (CLUSTER_HIDES | CLUSTER_EMPTY)) != 0) {
+            return false;
+        }
+    }
+    return takes_over && has_copied && !view_quorum_may_be_refused(before);
+}
+
 bool
 membership_quorum_on_view(struct membership *c, struct view *v, usec_t now)
 {
@@ -262,6 +279,8 @@ membership_quorum_on_view(struct membership *c, struct view *v, usec_t now)
     if (v->quorum.is_used && (!q->tracks || c->view->quorum.ring.generation == 0)) {
         memset(v->quorum.orphaned, 0xff, sizeof v->quorum.orphaned); /* its past is unknown */
         q->tracks = true;
+    } else if (self_inherits(c, v)) {
+        memset(v->quorum.orphaned, 0, sizeof v->quorum.orphaned);
     }
     if (q->tracks && view_quorum_follow(v, c->view)) {
         consensus_doubt(c->consensus); /* a returning owner may have to offer its records */

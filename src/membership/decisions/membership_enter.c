@@ -98,9 +98,17 @@ bit_announce(struct membership *c, uint32_t bit, bool on)
     }
 }
 
-/* A node without files or without a place has none of the quorum keys. Until it has seen most
- * owners of each serve, it must not make up a majority with a node that may lack the latest writes.
- */
+/* True if most owners of each quorum key serve, or this node has all writes of its own ones. */
+static bool
+emptiness_ends(const struct view *v)
+{
+    return view_quorum_orphaned_count(v) == 0 &&
+           (!v->quorum.is_used || v->quorum.complete_until == INT64_MAX ||
+            !view_quorum_lacks_majority(v));
+}
+
+/* A node without files or without a place has none of the quorum keys at first. Meanwhile it must
+ * not make up a majority with a node that may lack the latest writes. */
 static void
 empty_follow(struct membership *c)
 {
@@ -117,9 +125,8 @@ empty_follow(struct membership *c)
     if (s->quorum != ENTER_FILLED && view_has_this_run) {
         bool has_none = c->self.first_run >= c->self.nonce || own->state == RING_JOINING;
 
-        s->quorum = (has_none || s->quorum == ENTER_EMPTY) && view_quorum_orphaned_count(v) > 0
-                        ? ENTER_EMPTY
-                        : ENTER_FILLED;
+        s->quorum = (has_none || s->quorum == ENTER_EMPTY) && !emptiness_ends(v) ? ENTER_EMPTY
+                                                                                 : ENTER_FILLED;
     }
     bit_announce(c, CLUSTER_EMPTY, s->quorum == ENTER_EMPTY && v->has_hider);
 }

@@ -2,6 +2,8 @@
  * membership_slow.c - a slow node gives up its keys, as long as the ring can spare it.
  */
 #include "cluster/slow_judge.h"
+#include "cluster/view_quorum.h"
+#include "membership/agreement/membership_quorum.h"
 #include "membership/repair/membership_anti_entropy.h"
 #include "membership/step/membership_whole.h"
 #include "membership_net.h"
@@ -104,7 +106,7 @@ Test(membership_slow, failing_device_keeps_the_keys_that_a_replaced_node_has_lef
     cr_expect(lt(i64, time_until_serving(false, 5 * SEC), 5 * SEC));
 }
 
-/* A new node cannot vouch for the keys that it shares with the demoted one. */
+/* A new node vouches for the keys that it shares with the demoted one, unless it loses track. */
 Test(membership_slow, demoted_node_returns_at_once_while_quorum_keys_are_refused)
 {
     for (int i = 0; i < 4; i++) {
@@ -118,6 +120,11 @@ Test(membership_slow, demoted_node_returns_at_once_while_quorum_keys_are_refused
     start(3);
     seeds(3, 0, 3);
     pass(5 * SEC);
+    agree(4, 3);
+    cr_assert(not(view_quorum_is_refused(world.node[1].view)));
+    world.node[3].control->quorum->tracks = false;
+    world.node[3].control->out.view_stale = true;
+    pass(3 * SEC);
     agree(4, 4);
 }
 

@@ -2,6 +2,7 @@
  * membership_stopped.c - tests nodes with data directories that stop and start one by one.
  */
 #include "cluster/quorum_status.h"
+#include "cluster/view_quorum.h"
 #include "effort.h"
 #include "membership/step/membership_whole.h"
 #include "membership_net.h"
@@ -360,6 +361,44 @@ Test(membership_stopped, site_that_stops_beside_a_witness_leaves_the_quorum_keys
     stop_in_turn(2, 4, 0);
     pass(3 * SEC);
     cr_expect(eq(int, quorum_status_of(world.node[0].view).keys, QUORUM_STATUS_SERVED));
+}
+
+/* Node 2 never sees both owners of a key serve. Returns its orphaned groups at its takeover. */
+static unsigned
+orphans_after_copy(bool source_hides)
+{
+    cluster_with_disks(2, "2", "quorum", true);
+    replace_late();
+    pass(10 * SEC);
+    stop(1);
+    pass(10 * SEC);
+    if (source_hides) {
+        world.node[0].control->self.ring_ops |= CLUSTER_HIDES;
+        world.node[0].control->out.tell_ready = true;
+    }
+    world.node[2].copies_late = true;
+    start_with_all_seeds(2);
+    pass(SEC);
+    forget(0, 1);
+    pass(SEC);
+    cr_assert(not(zero(uint, view_quorum_orphaned_count(world.node[2].view))), "no copy yet");
+    world.node[2].copies_late = false;
+    for (int i = 0; i < 60000 && !view_is_serving(world.node[2].view); i++) {
+        pass(MSEC / 10);
+    }
+    cr_assert(view_is_serving(world.node[2].view));
+    cr_assert(view_quorum_lacks_majority(world.node[2].view));
+    return view_quorum_orphaned_count(world.node[2].view);
+}
+
+Test(membership_stopped, new_node_has_the_quorum_keys_that_it_copied_from_their_last_owner)
+{
+    cr_expect(zero(uint, orphans_after_copy(false)));
+}
+
+Test(membership_stopped, new_node_doubts_the_quorum_keys_that_their_last_owner_may_hide)
+{
+    cr_expect(not(zero(uint, orphans_after_copy(true))));
 }
 
 Test(membership_stopped, node_that_misses_the_start_of_a_full_cluster_is_replaced_in_time)
