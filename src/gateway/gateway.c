@@ -376,6 +376,14 @@ sender_starts(const struct gateway_state *s)
 }
 
 static bool
+sender_is_isolated(const struct gateway_state *s)
+{
+    const struct view_node *sender = gateway_state_find(s, s->header.from);
+
+    return sender && cluster_member_is_isolated(&sender->info);
+}
+
+static bool
 state_is_worse(const struct gateway *g, const struct gateway_state *s)
 {
     const struct vote_ring *own = &g->state.ring;
@@ -386,6 +394,10 @@ state_is_worse(const struct gateway *g, const struct gateway_state *s)
     }
     if (is_minority != g->view->minority) {
         return is_minority;
+    }
+    /* Each of two nodes is a majority. The one that has restarted alone hides its values. */
+    if (sender_is_isolated(s) != sender_is_isolated(&g->state)) {
+        return sender_is_isolated(s);
     }
     if (s->ring.generation != own->generation) {
         return s->ring.generation < own->generation;

@@ -16,6 +16,7 @@ struct states_spec {
     unsigned out;  /* likewise: its keys have failed over */
     unsigned left; /* likewise: it has stopped in order */
     bool starts;   /* the sender has not entered the ring yet */
+    bool searches; /* the sender is isolated */
     uint64_t epoch;
     uint64_t run;       /* another value makes another cluster at the same addresses */
     bool has_restarted; /* ... or else another run of the same one */
@@ -73,6 +74,7 @@ states_view(struct states_spec spec)
         node[i].state = spec.left >> i & 1 ? MEMBER_LEFT : node[i].state;
     }
     node[spec.from].info.phase = spec.starts ? PHASE_JOINING : PHASE_UP;
+    node[spec.from].info.search = spec.searches ? SEARCH_MAJORITY : SEARCH_DONE;
     v = view_new(1, states_id(spec.from), node, STATES_NODES, entries);
     assert(v);
     v->quorum.ring = (struct vote_ring){ .generation = 1,
