@@ -176,13 +176,14 @@ Test(gateway, prefers_a_serving_minority_to_a_node_that_is_starting)
 
 Test(gateway, prefers_a_member_to_an_isolated_node_with_a_later_epoch)
 {
-    const struct states_spec isolated = { .from = 1, .epoch = 5, .dead = 1, .searches = true };
+    const struct states_spec isolated = { .epoch = 5, .dead = 2, .searches = true };
 
     pull(isolated);
-    push((struct states_spec){ .epoch = 2, .dead = 2 });
     cr_assert_eq(alive(), 5);
+    push((struct states_spec){ .from = 1, .epoch = 2, .dead = 1 });
+    cr_assert_eq(alive(), 6);
     push(isolated);
-    cr_assert_eq(alive(), 5);
+    cr_assert_eq(alive(), 6);
 }
 
 Test(gateway, follows_a_minority_only_if_no_other_node_objects)
