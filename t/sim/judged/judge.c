@@ -380,6 +380,24 @@ is_reserved(const struct judge *j, const struct call *write)
            (ledger_is_reserved(write->key) && write->began >= j->reserved_at);
 }
 
+/* True if overlapping reboots of two sites have come between the calls. Their stops become drains,
+ * which leave the data of four full nodes on one or two, and so overflow the flash files. */
+static bool
+drains_overflow(const struct judge *j, const struct call *last, const struct call *c)
+{
+    const struct scenario *s = j->scenario;
+
+    if (s->layout != LAYOUT_SITES || ledger_group(c->key) < GROUP_LIST) {
+        return false;
+    }
+    for (const struct episode *e = s->episode; e < s->episode + s->count; e++) {
+        if (e->failure == FAILURE_REBOOTS && c->ended >= e->second && last->began <= e->ended) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A set, touch, incr or append starts the time again for which an item stays. */
 static bool
 may_be_evicted(const struct judge *j, const struct call *write, const struct call *c)
@@ -392,7 +410,8 @@ may_be_evicted(const struct judge *j, const struct call *write, const struct cal
     while (last != write && !(last->verb >= VERB_TOUCH && must_show(j, last, c))) {
         last = call_before(j, last);
     }
-    return j->ledger->written - last->written >= NODE_WINDOW && !is_witnessed(j, c);
+    return (j->ledger->written - last->written >= NODE_WINDOW || drains_overflow(j, last, c)) &&
+           !is_witnessed(j, c);
 }
 
 /* True if the call may still take effect when a later one begins. */
