@@ -74,7 +74,14 @@ states_view(struct states_spec spec)
         node[i].state = spec.left >> i & 1 ? MEMBER_LEFT : node[i].state;
     }
     node[spec.from].info.phase = spec.starts ? PHASE_JOINING : PHASE_UP;
-    node[spec.from].info.search = spec.searches ? SEARCH_MAJORITY : SEARCH_DONE;
+    if (spec.searches) { /* only a member that announces its settings says so */
+        struct member_info *sender = &node[spec.from].info;
+
+        sender->search = SEARCH_MAJORITY;
+        sender->features |= CLUSTER_ASKS;
+        sender->asks.of[CLUSTER_SET_REPLICAS] = 2;
+        sender->asks.of[CLUSTER_SET_ITEM_SIZE] = 1 << 20;
+    }
     v = view_new(1, states_id(spec.from), node, STATES_NODES, entries);
     assert(v);
     v->quorum.ring = (struct vote_ring){ .generation = 1,
