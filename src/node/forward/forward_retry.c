@@ -331,6 +331,18 @@ request_find_rest(const struct request *r, const struct request *last)
     return last && !request_stream_is_later(last->origin, r->origin) ? last : NULL;
 }
 
+/* Returns the deadline of a retry that waits on no link. The wait after a start does not count as
+ * kept, because that would make more retries fail as possible duplicates. */
+static usec_t
+request_renew(struct request *r, usec_t now)
+{
+    const struct peers *p = r->peers;
+    usec_t deadline = network_pause_lasts(p) ? overload_renew(r) : r->deadline;
+    usec_t later = now + SETTINGS_LIVE(p->worker->node->settings->cluster.peer_timeout);
+
+    return start_wait_lasts(p) && later > deadline ? later : deadline;
+}
+
 void
 forward_retry_step(struct peers *p, usec_t now)
 {
@@ -344,9 +356,7 @@ forward_retry_step(struct peers *p, usec_t now)
     p->retrying_at = now + LOOK_EVERY;
     for (; r; r = next) {
         next = r->next;
-        if (network_pause_lasts(p) || start_wait_lasts(p)) {
-            r->deadline = overload_renew(r);
-        }
+        r->deadline = request_renew(r, now);
         if (!request_may_retry(r, now)) {
             forward_fail(r, RPL_PEER_DOWN);
             continue;

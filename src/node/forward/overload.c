@@ -4,7 +4,6 @@
 #include "node/core/overload_log.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
-#include "node/peer/start_wait.h"
 #include "node/wal/wal_wait.h"
 
 #define KEEP_MAX     (50 * USEC_PER_SEC) /* with PEER_KEPT_MS, the age that a frame can state */
@@ -196,8 +195,8 @@ overload_holds(const struct request *r)
 {
     bool is_awaited = r->joiners != NULL || (r->deferred.client && !r->deferred.client->is_gone);
 
-    return is_awaited && (r->link ? network_pause_holds_link(r->link)
-                                  : network_pause_holds(r->peers) || start_wait_lasts(r->peers));
+    return is_awaited &&
+           (r->link ? network_pause_holds_link(r->link) : network_pause_holds(r->peers));
 }
 
 usec_t

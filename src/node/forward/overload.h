@@ -42,7 +42,7 @@ bool overload_network_wait_is_over(struct client *client);
 
 /* True if the command is to be queued on a link that admits no others. */
 bool overload_keeps(const struct link *l, const struct command *c);
-/* True if a client waits for the request, and a pause of the network or a start holds it. */
+/* True if a client waits for the request, and a pause of the network holds it. */
 bool overload_holds(const struct request *r);
 /* Decides whether a request is kept, and notes that in it. Returns its next deadline. */
 usec_t overload_renew(struct request *r);
