@@ -47,12 +47,35 @@ region_repeats_add(struct region_repeats *r, struct region_input *in, struct reg
     }
 }
 
+/* True if the link's region may lack the delete of this repeat. */
+static bool
+link_needs_relay(const struct region_link *l, const struct region_entry *repeat)
+{
+    return repeat->origin != 0 && l->status.mark <= repeat->version &&
+           region_list_tag(l->region.name) != repeat->origin;
+}
+
+/* A region that returns gets the deletes of a whole cut at once. Its relays must not overflow the
+ * queue for a region that is reachable, because that one would then have to empty its pools. */
+static bool
+relay_must_wait(const struct region_input *in, const struct region_entry *repeat)
+{
+    for (unsigned i = 1; i < in->count; i++) {
+        const struct region_link *l = &in->link[i];
+
+        if (link_needs_relay(l, repeat) && region_link_is_up(l) &&
+            region_queue_bytes(&l->deletes) > region_marks_queue_limit(in, i) / 2) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void
 repeat_release(const struct region_input *in, struct region_entry e, const char *key)
 {
     bool is_due = e.stamp <= (uint64_t)in->now;
-    uint64_t deleted_at = e.version;
-    uint16_t origin = e.origin;
+    const struct region_entry repeat = e;
 
     e.version = 0;
     e.stamp = in->clock - 1;
@@ -64,10 +87,10 @@ repeat_release(const struct region_input *in, struct region_entry e, const char 
     if (!is_due) {
         region_link_queue(&in->link[0], &e, key, region_marks_queue_limit(in, 0));
     }
-    for (unsigned i = 1; is_due && origin != 0 && i < in->count; i++) {
+    for (unsigned i = 1; is_due && i < in->count; i++) {
         struct region_link *l = &in->link[i];
 
-        if (l->status.mark <= deleted_at && region_list_tag(l->region.name) != origin) {
+        if (link_needs_relay(l, &repeat)) {
             region_link_queue(l, &e, key, region_marks_queue_limit(in, i));
         }
     }
@@ -81,6 +104,9 @@ region_repeats_release(struct region_repeats *r, const struct region_input *in, 
     for (unsigned id = 0; r->bytes > 0 && id < POOLS_IDS; id++) {
         for (const char *key; (key = region_queue_first(&r->queue[id], &e)) != NULL &&
                               (hands_over || e.stamp <= (uint64_t)in->now);) {
+            if (!hands_over && relay_must_wait(in, &e)) {
+                break;
+            }
             repeat_release(in, e, key);
             r->bytes -= sizeof e + e.key_len;
             region_queue_pop(&r->queue[id]);

@@ -4,6 +4,7 @@
  * Each region repeats the deletes that it has got, so no cut delays that. It repeats its own only
  * with repeat=everywhere. The deleting region may lose its queues while a third region still lacks
  * a delete. So a repeat also passes the delete on to each region with a mark before it.
+ * Repeats wait while the queue for such a region is half full, unless that region is unreachable.
  *
  * Private to node/region/. Tested in t/sim/regions.c.
  */
