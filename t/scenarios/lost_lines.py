@@ -50,7 +50,7 @@ def node_refuses_clients_until_the_line_is_back():
         conf.write_text(line)
         own = {"auth_file": None, "config": conf, "data_dir": top / "data", "http": "127.0.0.1:0"}
         c.add(**own)
-        assert poll(lambda: list(top.glob("data/.had_logins-*")))
+        assert poll((top / f"data/.had_logins-{c.client_ports[1]}").exists)
         c.kill(1)
         conf.write_text("#" + line)
         node = c.restart(1, **own)
