@@ -104,10 +104,10 @@ level_one_hides(const struct start_question *q, const struct start_awaited *othe
                 struct start_answer *a)
 {
     bool may_resume = q->stage != START_ENTERED && !q->was_behind;
+    unsigned awaited = others->absent + (may_resume ? 0 : others->returning + others->comparing);
 
     return !q->shows_one && !q->tally.has_run_on &&
-           others->absent + (may_resume ? 0 : others->returning + others->comparing) > 0 &&
-           is_within(a, q->waited, START_HIDES);
+           (q->others_lead_one || (awaited > 0 && is_within(a, q->waited, START_HIDES)));
 }
 
 static void
@@ -126,6 +126,9 @@ worth_decide(const struct start_question *q, struct start_answer *a)
             behind_judge(q, &q->tally.of[tier], a, worth);
         } else {
             worth[WRITE_LEVEL_ALL] = peers_judge(q, a);
+        }
+        if (q->others_lead_all && !q->tally.has_run_on) {
+            worth[WRITE_LEVEL_ALL] = START_HIDDEN;
         }
     }
     /* A node that has begun to serve without a resync has repaired none. Its notes come with the

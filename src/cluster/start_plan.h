@@ -10,8 +10,9 @@
  * - A node that was alone, or has the files of another cluster, removes no record of the cluster.
  * - A node that stops does not give its files up for another cluster. Its next start decides.
  *
- * A minority that has served on its own cannot be told from one that was down. Its writes are
- * those of a split, so a majority waits for them only for START_HIDES.
+ * An absent minority that has served on its own cannot be told from one that was down. Its writes
+ * are those of a split, so a majority waits for its return only for START_HIDES. A minority that
+ * runs announces its writes, and they are awaited.
  *
  * Pure. doc/dev/architecture.md has the rules. Tested in t/unit/cluster/start_plan.c and by
  * t/sim/starts.
@@ -159,6 +160,8 @@ struct start_question {
     bool others_serve;
     bool others_went_on;  /* a running node makes the saved ring obsolete */
     bool others_hide;     /* a serving node does */
+    bool others_lead_one; /* a running node has yet to offer the writes of its minority, */
+    bool others_lead_all; /* ... also those at level all */
     bool all_are_back;    /* the former primaries have restarted, */
     bool with_same_ring;  /* ... and have saved the same ring */
     bool all_are_running; /* the same, with or without their files */

@@ -83,8 +83,13 @@ enum cluster_gap {
 #define CLUSTER_EMPTY (1u << 28)
 /* Likewise: it serves, but refuses some quorum keys until other nodes have resynced. */
 #define CLUSTER_REFUSES (1u << 27)
-#define CLUSTER_START_BITS \
-    (CLUSTER_HIDES | CLUSTER_BEHIND | CLUSTER_EMPTY | CLUSTER_REFUSES | CLUSTER_FOUNDED)
+/* Likewise: it has served in a minority, and has yet to offer its writes at that level. */
+#define CLUSTER_LEADS_ONE (1u << 24)
+#define CLUSTER_LEADS_ALL (1u << 25)
+#define CLUSTER_LEADS     (CLUSTER_LEADS_ONE | CLUSTER_LEADS_ALL)
+#define CLUSTER_START_BITS                                                                \
+    (CLUSTER_HIDES | CLUSTER_BEHIND | CLUSTER_EMPTY | CLUSTER_REFUSES | CLUSTER_FOUNDED | \
+     CLUSTER_LEADS)
 
 /* The state of a node's flash device, in rising order of severity. */
 enum cluster_device {

@@ -131,6 +131,33 @@ empty_follow(struct membership *c)
     bit_announce(c, CLUSTER_EMPTY, s->quorum == ENTER_EMPTY && v->has_hider);
 }
 
+/* Announces the writes that this node has taken in a minority, until it has offered them. They
+ * leave no trace in the ring, because its draft ends when the other nodes start. */
+static void
+lead_follow(struct membership *c, usec_t now)
+{
+    const struct membership_anti_entropy *round = c->anti_entropy;
+
+    if (c->ring->draft != 0 && membership_may_serve(c) && c->self.weight > 0) {
+        bit_announce(c, CLUSTER_LEADS_ONE, true);
+        bit_announce(c, CLUSTER_LEADS_ALL, true);
+    }
+    if ((c->self.ring_ops & CLUSTER_LEADS) == 0 || c->ring->draft != 0 || c->out.view_stale ||
+        membership_others_may_resume(c)) {
+        return;
+    }
+    if (!round->has_skipped) {
+        bool has_ended = c->self.ready != 0;
+
+        bit_announce(c, CLUSTER_LEADS_ONE, !has_ended);
+        if (has_ended || round->part == VIEW_PART_REST) {
+            bit_announce(c, CLUSTER_LEADS_ALL, false);
+        }
+    } else if (view_is_serving(c->view)) { /* so every key has a primary now */
+        membership_anti_entropy_request(c, REASON_OTHER_LACKS, now);
+    }
+}
+
 /* A node that drops its records loses writes that earlier nodes count on. */
 static void
 loss_follow(struct membership *c, const struct start_answer *a)
@@ -188,6 +215,7 @@ entered_step(struct membership *c, usec_t now)
     }
     loss_follow(c, &a);
     empty_follow(c);
+    lead_follow(c, now);
     bit_announce(c, CLUSTER_REFUSES, self_refuses(c->view));
     return a.action;
 }

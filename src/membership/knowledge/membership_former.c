@@ -94,15 +94,21 @@ primaries_describe(const struct membership *c, struct start_question *q)
     for (const struct ring_entry *op = NULL; ring_entries_next(saved, &op);) {
         struct swim_member m;
 
-        if (!membership_entry_is_held(op) || op->node == c->self.id) {
+        bool is_held = membership_entry_is_held(op) && op->node != c->self.id;
+
+        if (!is_held && !entry_is_placed(c, op)) {
             continue;
         }
         bool runs = membership_find_live(c, op->node, &m);
         bool waits = runs && m.info->phase == PHASE_JOINING;
 
+        /* A node that stopped earlier may have started earlier too, and have served alone. */
         q->all_are_running &= runs;
-        q->all_are_back &= runs && m.info->nonce != op->run && (waits || has_entry);
-        q->with_same_ring &= !waits || m.info->ring_digest == ring_entries_digest(saved);
+        q->all_are_back &= runs;
+        if (is_held && runs) {
+            q->all_are_back &= m.info->nonce != op->run && (waits || has_entry);
+            q->with_same_ring &= !waits || m.info->ring_digest == ring_entries_digest(saved);
+        }
     }
     q->others_went_on = membership_former_find_running(c) != NULL;
 }

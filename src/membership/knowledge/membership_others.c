@@ -76,6 +76,20 @@ membership_others_hide(const struct membership *c)
 }
 
 bool
+membership_others_may_resume(const struct membership *c)
+{
+    struct swim_member m;
+
+    for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
+        if (op->node != c->self.id && membership_entry_is_held(op) &&
+            membership_find_live(c, op->node, &m) && m.info->nonce > op->run) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
 membership_others_ready(const struct membership *c)
 {
     if (c->view->next_ring_id == c->view->ring_id) {

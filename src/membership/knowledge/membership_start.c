@@ -173,7 +173,10 @@ others_describe(const struct membership *c, struct start_question *q, usec_t now
     q->others_hide = membership_others_hide(c);
     for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         unsigned theirs = precedence_of(c, m.info);
+        uint32_t bits = m.state < MEMBER_DEAD ? m.info->ring_ops : 0;
 
+        q->others_lead_one |= (bits & CLUSTER_LEADS_ONE) != 0;
+        q->others_lead_all |= (bits & CLUSTER_LEADS_ALL) != 0;
         q->member_has_ring |= member_has_ring(c, &m, now);
         q->member_precedes |= m.state < MEMBER_DEAD && m.info->weight > 0 &&
                               m.info->phase != PHASE_JOINING &&

@@ -60,13 +60,26 @@ is_on_lost_disk(const struct judge *j, const struct call *write, const struct ca
            judge_level(j, c->key) == LEVEL_ONE;
 }
 
+/* True if the call ran on nodes that had started early, and for which the later ones wait. They do
+ * not wait for a node that they had replaced before their own stop, or that has lost its files. */
+static bool
+is_awaited(const struct judge *j, const struct episode *outage, const struct call *c)
+{
+    const struct scenario *s = j->scenario;
+    bool may_be_replaced = outage->pace != 0 && (s->has_short_timers || outage->replicas < 3 ||
+                                                 s->layout == LAYOUT_SITES);
+
+    return c->began > outage->alone && c->ended < outage->together &&
+           (outage->wiped | outage->gone) == 0 && !may_be_replaced;
+}
+
 /* True if the call may have run while a node of that outage was down, or not yet found. */
 static bool
 ran_apart(const struct judge *j, const struct episode *outage, const struct call *c)
 {
     usec_t from = judge_level(j, c->key) == LEVEL_ONE ? outage->began : outage->alone;
 
-    return c->ended > from && c->began - MET < outage->together;
+    return c->ended > from && c->began - MET < outage->together && !is_awaited(j, outage, c);
 }
 
 /* True if a sole seed without files may have been a cluster of its own, which removes no record. */
