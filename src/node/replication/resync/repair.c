@@ -16,6 +16,7 @@
 
 /* A value of the listed node. */
 struct listed {
+    struct link *lister;
     struct link *primary;
     struct slice key;
     uint64_t     version;
@@ -112,15 +113,19 @@ newer_offer(void *arg, const struct store_record *r)
      * above level one must not miss meanwhile, so its primary has to ask for the value. */
     bool is_large = r->pinned || r->place != 0;
     bool is_outdated = restored_worth(w->node, w->view, r) != START_TO_VERIFY;
+    bool is_touched = r->version == theirs->version && r->touches > theirs->touches;
 
     if (r->version > theirs->version + 1 &&
         (is_outdated || (is_large && worker_level_of(w, r->key) == WRITE_LEVEL_ONE))) {
         tombstone_offer(theirs);
+    } else if (is_outdated && is_touched) { /* this record may be evicted before it is offered */
+        (void)invalidation_send_note(theirs->lister,
+                                     store_record_note(w->node->store, store_hash(r->key), r));
     } else if (is_outdated) {
         return;
     } else if (r->version > theirs->version) {
         handoff_offer(theirs->primary, r, !is_large);
-    } else if (r->version == theirs->version && r->touches > theirs->touches) {
+    } else if (is_touched) {
         handoff_offer(theirs->primary, r, false);
     }
 }
@@ -288,7 +293,7 @@ repair_record(struct link *l, const struct record *r, int64_t listed_ms)
     struct worker *w = l->peers->worker;
     uint64_t hash = store_hash(r->key);
     uint16_t primary = view_primary(w->view, r->key, hash);
-    struct listed theirs = { .primary = peers_at(l->peers, primary), .key = r->key,
+    struct listed theirs = { .lister = l, .primary = peers_at(l->peers, primary), .key = r->key,
                              .version = r->version, .touches = r->touches };
     struct store_record probe = { .key = r->key, .version = r->version, .touches = r->touches };
     struct removal_note touch;

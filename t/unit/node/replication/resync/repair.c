@@ -220,6 +220,41 @@ Test(repair, listed_copy_that_has_missed_a_touch_goes_without_a_tombstone)
     }
 }
 
+/* FORMER may evict its hidden record, and then nothing would correct the expiry time of NEXT. */
+Test(repair, listed_copy_goes_if_a_hidden_record_has_a_later_touch)
+{
+    end();
+    level = "write_level=all";
+    begin();
+    struct worker *w = m.node[FORMER].worker;
+    struct store_record touch = { .key = key_slice(), .touches = 1 };
+    struct view *saved = view_copy(w->view, 0);
+    struct peer_frame f = { .type = PEER_RECORDS, .count = 1 };
+    char list[200];
+
+    set(FORMER, 'a', 1, 0);
+    store_show(w->ctx, store_hash(touch.key), STORE_ANY, version_take, &touch.version);
+    cr_assert(store_merge_touch(w->ctx, &touch));
+    for (unsigned i = 0; i < NODES; i++) {
+        saved->node[i].info.nonce++;
+    }
+    m.saved[FORMER] = saved;
+    m.hides[FORMER] = true;
+    m.node[FORMER].node->restored_until = touch.version;
+    take_over(true);
+    peer_write_page(&(struct peer_page){ 0 }, list);
+    size_t len = record_codec_write(&(struct record){ .key = touch.key, .version = touch.version },
+                                    list + PEER_PAGE_HEAD);
+
+    cr_assert(
+        repair_on_records(m.wire[FORMER][NEXT].link, &f, slice_of(list, PEER_PAGE_HEAD + len)));
+    pass(5 * MSEC);
+    cr_expect_eq(store_presence_of(m.node[NEXT].worker->ctx, store_hash(touch.key)),
+                 STORE_NO_RECORD);
+    cr_expect_neq(store_presence_of(w->ctx, store_hash(touch.key)), STORE_NO_RECORD);
+    view_free(saved);
+}
+
 /* NEXT has missed a touch. A note on it reaches NEXT before the touched value does. */
 Test(repair, note_on_a_missed_touch_hides_the_value_until_the_touched_one_arrives)
 {
