@@ -144,6 +144,14 @@ offers_are_due(const struct membership *c)
            membership_others_serve(c) && (c->life->stage == STOP_DRAINING || !keeps_records(c));
 }
 
+/* True if quorum keys would be refused without this node, and a joining one is about to end that. */
+static bool
+third_node_is_due(const struct membership *c)
+{
+    return c->view->quorum.is_used && c->life->stage == STOP_KEEPING &&
+           ring_plan_size(c->ops) == 2 && membership_others_join(c);
+}
+
 /* True if other nodes still need its records, as after a restart that was not awaited. */
 static bool
 entry_is_needed(struct membership *c, usec_t now)
@@ -154,7 +162,8 @@ entry_is_needed(struct membership *c, usec_t now)
     return (entry_is_kept(c) && c->change->kind == CHANGE_NONE &&
             membership_takeover_is_due(c, now)) ||
            (offers_are_due(c) && transfer_awaits(c, UNFINISHED_OFFERS, now)) ||
-           (entry_is_kept(c) && copies_are_due(c) && transfer_awaits(c, UNFINISHED_COPY, now));
+           (entry_is_kept(c) && (copies_are_due(c) || third_node_is_due(c)) &&
+            transfer_awaits(c, UNFINISHED_COPY, now));
 }
 
 /* True if another node serves and has announced no stop. */

@@ -279,6 +279,26 @@ Test(membership_stopped, stop_that_leaves_too_few_nodes_for_a_quorum_keeps_its_p
     cr_expect(eq(int, quorum_status_of(world.node[1].view).keys, QUORUM_STATUS_SERVED));
 }
 
+Test(membership_stopped, stop_of_one_of_two_waits_for_a_joining_node_that_keeps_the_quorum)
+{
+    struct membership_out out;
+
+    cluster_with_disks(2, "3", "quorum", true);
+    replace_late();
+    world.node[2].copies_late = true;
+    start_with_all_seeds(2);
+    pass(SEC);
+    membership_leave(world.node[1].control, false, world.now, &out);
+    obey(1, &out);
+    pass(3 * SEC);
+    cr_expect(not(membership_has_left(world.node[1].control)));
+    world.node[2].copies_late = false;
+    pass(10 * SEC);
+    cr_expect(membership_has_left(world.node[1].control));
+    cr_expect(serving(2));
+    cr_expect(not(refuses_locks(0)));
+}
+
 static void
 two_of_three_stop_at_once(bool is_full)
 {
