@@ -7,9 +7,9 @@
  * usage: promises [--seed N] [--seeds N] [--only EPISODE] [--changes] [--copies]
  *                 [--mutant NAME] [--trace] [--watch KEY]
  *
- * Without arguments it runs each kind of episode once, and with LONG_RUN (effort.h) 77 more seeds
- * and the mutants. Each of several seeds runs in a process of its own, so that all failing ones are
- * listed.
+ * Without arguments it runs each kind of episode once, and with LONG_RUN (effort.h) about 100 more
+ * seeds and the mutants. Each of several seeds runs in a process of its own, so that all failing
+ * ones are listed.
  */
 #include "effort.h"
 #include "judged/copies.h"
@@ -154,13 +154,23 @@ seeds_run(struct options o, struct totals *sum)
 static void
 kinds_run(struct totals *sum)
 {
+    family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURE_DEVICE_DRAIN, sum);
+    for (enum failure kind = FAILURE_STALLS; kind < FAILURE_ZONE; kind++) {
+        seeds_run((struct options){ .seed = ROOMY_SEED, .seeds = 1, .only = kind }, sum);
+    }
+    seeds_run((struct options){ .seed = 342, .seeds = 1, .only = FAILURE_ZONE }, sum);
+    seeds_run((struct options){ .seed = 340, .seeds = 1, .only = FAILURE_SITE }, sum);
+}
+
+/* Runs the seeds that have a rare course of events. */
+static void
+rare_seeds_run(struct totals *sum)
+{
     static const struct {
         enum failure kind;
         unsigned seed;
         const char *why;
     } rows[] = {
-        { FAILURE_ZONE, 342, "the resync is slow" },
-        { FAILURE_SITE, 340, "the resync is slow" },
         { FAILURES, 20402, "a returning node has the only record of a touch" },
         { FAILURES, 7701316, "a returning node gets its own new record back" },
         { FAILURE_SWITCH_PAUSES, 8100817, "a probe is under way when the switch pauses" },
@@ -180,12 +190,10 @@ kinds_run(struct totals *sum)
         { FAILURES, 9701290, "a returning node evicts its copy between two repairs" },
         { FAILURES, 27020279, "the nodes of a zone are back after a long split" },
         { FAILURES, 27020326, "two replaced owners return, and the later ones do not" },
+        { FAILURE_EARLY, 19, "late nodes start beside one that has written alone" },
+        { FAILURES, 28021177, "one of the last two nodes stops while drained ones join" },
     };
 
-    family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURE_DEVICE_DRAIN, sum);
-    for (enum failure kind = FAILURE_STALLS; kind < FAILURE_ZONE; kind++) {
-        seeds_run((struct options){ .seed = ROOMY_SEED, .seeds = 1, .only = kind }, sum);
-    }
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         uint64_t failed = sum->seeds - sum->passed;
 
@@ -287,6 +295,9 @@ main(int argc, char **argv)
     }
     if (argc == 1) {
         kinds_run(sum);
+        if (effort_is_long()) {
+            rare_seeds_run(sum);
+        }
         family_run((struct options){ .seed = 100, .seeds = 4, .changes = true }, FAILURE_CRASH,
                    sum);
         for (uint64_t family = 0; family < effort(0, 11); family++) {
