@@ -93,6 +93,31 @@ def absent_node_starts_first() -> None:
         c.expect(values, "no old value is back, and no other key is lost")
 
 
+def early_node_writes_alone() -> None:
+    """The others start later, and must not serve their older values until they have compared."""
+    with Machines(3, disks=True, fsync="always", gossip_profile="lan", resync_rate="64k") as c:
+        c.synced()
+        values = store(c.node(0), records(b"key", 3000))
+        c.synced()
+        c.power_off()
+        c.restart(2)
+        changed = records(b"key", 2000, b"second")
+        c.until(lambda: write(c.node(2), changed) == changed, "the node serves alone")
+        stale = set()
+
+        def has_all() -> bool:
+            got = read(c.node(1), changed)
+            stale.update(key for key, value in got.items() if value == b"first")
+            return got == changed
+
+        c.restart(0)
+        c.restart(1)
+        c.until(has_all, "the new values arrive")
+        tap.is_(len(stale), 0, "no read has found an older value")
+        c.synced()
+        c.expect({**values, **changed}, "no key is lost")
+
+
 def absent_node_starts_first_at_quorum() -> None:
     """So many keys expire after the releases of its locks that no node knows these exactly."""
     with Machines(3, disks=True, fsync="always", write_levels="lock=quorum", replicas=3,
@@ -199,5 +224,6 @@ def primary_ends_behind_a_cut() -> None:
 
 if __name__ == "__main__":
     run([owners_return, isolated_node_returns, absent_node_starts_first,
-         absent_node_starts_first_at_quorum, damaged_node_returns, minority_writes_foreign_keys,
-         minority_writes_foreign_keys_and_restarts, primary_ends_behind_a_cut], sys.argv[1:])
+         early_node_writes_alone, absent_node_starts_first_at_quorum, damaged_node_returns,
+         minority_writes_foreign_keys, minority_writes_foreign_keys_and_restarts,
+         primary_ends_behind_a_cut], sys.argv[1:])

@@ -138,7 +138,9 @@ lead_follow(struct membership *c, usec_t now)
 {
     const struct membership_anti_entropy *round = c->anti_entropy;
 
-    if (c->ring->draft != 0 && membership_may_serve(c) && c->self.weight > 0) {
+    /* With one replica, no node serves the keys of another. */
+    if (c->ring->draft != 0 && membership_may_serve(c) && c->self.weight > 0 &&
+        membership_replicas(c) > 1) {
         bit_announce(c, CLUSTER_LEADS_ONE, true);
         bit_announce(c, CLUSTER_LEADS_ALL, true);
     }
@@ -173,8 +175,10 @@ loss_follow(struct membership *c, const struct start_answer *a)
 static struct start_answer
 answer_get(struct membership *c, usec_t now)
 {
+    /* The walk for a mere change of the ring waits until this node has entered that. */
+    bool walks = c->self.phase == PHASE_JOINING ? c->view->past_lost : view_has_past(c->view);
     struct start_progress progress = {
-        .is_marked = !c->anti_entropy->ring_missed && !view_has_past(c->view),
+        .is_marked = !c->anti_entropy->ring_missed && !walks,
         .is_comparing = membership_anti_entropy_may_lack_writes(c),
     };
     struct start_answer a = membership_start_ask(c, progress, now);

@@ -78,11 +78,8 @@ membership_others_hide(const struct membership *c)
 bool
 membership_others_may_resume(const struct membership *c)
 {
-    struct swim_member m;
-
     for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {
-        if (op->node != c->self.id && membership_entry_is_held(op) &&
-            membership_find_live(c, op->node, &m) && m.info->nonce > op->run) {
+        if (op->node != c->self.id && membership_entry_is_held(op) && !other_runs(c, op)) {
             return true;
         }
     }

@@ -497,6 +497,28 @@ Test(start_plan, records_at_level_one_are_hidden_for_at_most_30_seconds_and_neve
     worths_check(rows, sizeof rows / sizeof *rows, false);
 }
 
+Test(start_plan, records_are_hidden_until_a_running_minority_has_offered_its_writes)
+{
+    static const struct worth_row rows[] = {
+        { "it has offered nothing",
+          "HHv",
+          "HHv",
+          { { SERVES, LATE, .others_lead_one = true, .others_lead_all = true },
+            { { LAST(START_SERVING) } } } },
+        { "it has offered those above level one",
+          "Hvv",
+          "Hvv",
+          { { SERVES, LATE, .others_lead_one = true }, { { LAST(START_SERVING) } } } },
+        { "it has run on, so this node resyncs from it",
+          "vvv",
+          "vvv",
+          { { ENTERED, .others_lead_one = true, .others_lead_all = true },
+            { { LAST(START_SERVING), .has_run_on = true } } } },
+    };
+
+    worths_check(rows, sizeof rows / sizeof *rows, true);
+}
+
 Test(start_plan, records_from_outside_the_cluster_yield_to_it)
 {
     static const struct worth_row rows[] = {
