@@ -314,10 +314,13 @@ work(int i, struct membership_out *out)
     struct one *n = &world.node[i];
     const struct view *v = n->view;
     bool is_late = n->copies_late || (n->is_large && v->part != VIEW_PART_PRIORITY);
+    /* As in ownership_cleanup(). */
+    bool awaits_ring = v->self != VIEW_NO_NODE && v->node[v->self].info.phase == PHASE_JOINING &&
+                       !(v->past_lost && v->restored.marks);
     struct membership_progress done = { .seen = n->is_stuck ? 0 : v->number,
                                         .adopted = n->unacked > 0 ? 0 : v->number,
                                         .unacked = n->unacked,
-                                        .swept = n->sweeps_late ? 0 : v->held_number,
+                                        .swept = n->sweeps_late || awaits_ring ? 0 : v->held_number,
                                         .copied = is_late ? 0 : v->copies,
                                         .unverified = n->offers_late,
                                         .was_full = n->was_full,

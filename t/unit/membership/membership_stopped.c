@@ -472,6 +472,41 @@ Test(membership_stopped, early_node_hides_its_records_until_the_later_ones_are_b
     }
 }
 
+/* Returns once node 0 has served alone, and the others have started so far apart. */
+static void
+late_nodes_start(usec_t apart)
+{
+    cluster_with_disks(3, "2", "all", false);
+    replace_late();
+    for (int i = 0; i < 3; i++) {
+        stop(i);
+    }
+    start_with_all_seeds(0);
+    pass(10 * SEC);
+    world.node[0].copies_late = true;
+    start_with_all_seeds(1);
+    pass(apart);
+    start_with_all_seeds(2);
+}
+
+/* The ring may change between a node's marks and its entry. */
+Test(membership_stopped, late_nodes_hide_their_records_until_the_early_one_has_offered_its_own)
+{
+    for (usec_t apart = 0; apart < 300 * MSEC; apart = 2 * apart + MSEC) {
+        late_nodes_start(apart);
+        pass(5 * SEC);
+        for (int i = 1; i < 3; i++) {
+            cr_expect(world.node[i].control->self.phase != PHASE_JOINING && hides(i),
+                      "node %d, %d ms apart", i, (int)(apart / MSEC));
+        }
+        world.node[0].copies_late = false;
+        pass(5 * SEC);
+        expect_all_back(3);
+        teardown();
+        setup();
+    }
+}
+
 Test(membership_stopped, stopped_node_is_not_replaced_while_records_are_hidden_for_it)
 {
     cluster_with_disks(5, "2", "all", true);
