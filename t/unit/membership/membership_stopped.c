@@ -489,7 +489,6 @@ late_nodes_start(usec_t apart)
     start_with_all_seeds(2);
 }
 
-/* The ring may change between a node's marks and its entry. */
 Test(membership_stopped, late_nodes_hide_their_records_until_the_early_one_has_offered_its_own)
 {
     for (usec_t apart = 0; apart < 300 * MSEC; apart = 2 * apart + MSEC) {
@@ -505,6 +504,27 @@ Test(membership_stopped, late_nodes_hide_their_records_until_the_early_one_has_o
         teardown();
         setup();
     }
+}
+
+Test(membership_stopped, node_resumes_although_the_ring_changes_after_it_has_marked_its_records)
+{
+    const struct one *last = &world.node[3];
+
+    cluster_with_disks(4, "2", "all", true);
+    replace_late();
+    stop_in_turn(0, 4, 2 * SEC);
+    start_with_all_seeds(3);
+    last->control->life->taken_until = world.now + 20 * SEC; /* this delays its entry */
+    pass(5 * SEC);
+    cr_assert(last->view->restored.marks && last->control->self.phase == PHASE_JOINING);
+    start_with_all_seeds(2);
+    for (int i = 0; i < 1000 && !view_has_past(last->view); i++) {
+        pass(10 * MSEC);
+    }
+    cr_assert(view_has_past(last->view));
+    last->control->life->taken_until = 0;
+    pass(SEC);
+    cr_expect(eq(int, last->control->self.phase, PHASE_UP));
 }
 
 Test(membership_stopped, stopped_node_is_not_replaced_while_records_are_hidden_for_it)
