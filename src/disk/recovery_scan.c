@@ -148,6 +148,10 @@ entry_bury(struct recovery_scan *r, const struct entry *e)
         r->prefix_lengths[e->removal.scale / 64] |= UINT64_C(1) << e->removal.scale % 64;
         return tombstone_index_add(&r->prefixes, e->hash, e->version, TOMBSTONE_INDEX_ALL_TOUCHES);
     }
+    if (e->is_note && e->removal.is_learned) {
+        r->handed_off = e->version > r->handed_off ? e->version : r->handed_off;
+        return tombstone_index_add(&r->tombstones, e->hash, e->version, TOMBSTONE_INDEX_HANDED_OFF);
+    }
     if (e->is_note) {
         return tombstone_index_add(&r->tombstones, e->hash, e->version,
                                    TOMBSTONE_INDEX_ALL_TOUCHES);
@@ -155,6 +159,11 @@ entry_bury(struct recovery_scan *r, const struct entry *e)
     if (recovery_scan_is_over(r, record)) {
         return tombstone_index_add(&r->tombstones, hash_bytes(record->key.ptr, record->key.len),
                                    record->version, record->touches);
+    }
+    /* The ring has given the key back, and the node has copied the same version again. */
+    if (record->version <= r->handed_off && !record->tombstone) {
+        tombstone_index_revoke(&r->tombstones, hash_bytes(record->key.ptr, record->key.len),
+                               record->version);
     }
     return true;
 }

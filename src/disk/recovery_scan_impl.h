@@ -24,6 +24,7 @@ struct recovery_scan {
     size_t                 extent_count, extent_cap;
     struct touch_index touches;
     struct tombstone_index tombstones;
+    uint64_t               handed_off; /* the highest such version so far */
     /* The log's deletions by prefix. It may have more of them than a store remembers. */
     struct tombstone_index prefixes;
     uint64_t               prefix_lengths[4]; /* bit n: one of them has n bytes */

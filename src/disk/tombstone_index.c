@@ -113,6 +113,20 @@ tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version, 
     return true;
 }
 
+void
+tombstone_index_revoke(struct tombstone_index *g, uint64_t hash, uint64_t version)
+{
+    if (version <= 1 || version > g->newest) {
+        return;
+    }
+    struct tombstone *slot = slot_find(g->slots, g->cap, hash);
+    struct tombstone handoff = tombstone_make(hash, version, TOMBSTONE_INDEX_HANDED_OFF);
+
+    if (slot->high == handoff.high && slot->low == handoff.low) {
+        *slot = tombstone_make(hash, version - 1, TOMBSTONE_INDEX_ALL_TOUCHES);
+    }
+}
+
 bool
 tombstone_index_covers(const struct tombstone_index *g, uint64_t hash, uint64_t version,
                        uint16_t touches)

@@ -14,6 +14,8 @@
 #include <stdint.h>
 
 #define TOMBSTONE_INDEX_ALL_TOUCHES UINT16_MAX /* covers every touch count of a version */
+/* Nearly the same, for a version that other nodes still have: see tombstone_index_revoke(). */
+#define TOMBSTONE_INDEX_HANDED_OFF (UINT16_MAX - 1)
 
 /* A zeroed one is empty. */
 struct tombstone_index {
@@ -28,6 +30,8 @@ struct tombstone_index {
  * Returns false, without a change, if out of memory. */
 MUST_CHECK bool tombstone_index_add(struct tombstone_index *g, uint64_t hash, uint64_t version,
                                     uint16_t touches);
+/* If the key's last mark is a handoff of this version, limits that mark to the older versions. */
+void tombstone_index_revoke(struct tombstone_index *g, uint64_t hash, uint64_t version);
 /* True if the key's record of this rank was removed. Any thread. */
 bool tombstone_index_covers(const struct tombstone_index *g, uint64_t hash, uint64_t version,
                             uint16_t touches);

@@ -611,6 +611,48 @@ Test(recovery_scan, record_that_was_handed_off_leaves_no_note)
     }
 }
 
+Test(recovery_scan, record_that_is_copied_again_after_its_handoff_stays)
+{
+    static const struct {
+        const char *log, *why; /* w: the record, h: its handoff, e: its eviction */
+        bool stays;
+    } rows[] = {
+        { "whw", "the ring has given the key back", true },
+        { "whwh", "it was handed off again", false },
+        { "whwe", "it was evicted since", false },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct datafile f = datafile_begin(FILE_LOG, NODE, 1);
+        struct err_detail d = { "" };
+        struct recovery_scan *scan;
+        struct datadir dir;
+        struct recovery_scan_config from = { .dir = &dir, .now = NOW };
+        unsigned given = 0;
+        err_t error;
+
+        cr_assert(zero(int, (int)datadir_open(&disk.vfs, NODE, "one", &dir, &d)), "%s", d.text);
+        for (const char *at = rows[i].log; *at != '\0'; at++) {
+            struct removal_note note = { .is_learned = *at == 'h',
+                                         .hash = hash_bytes("1", 1),
+                                         .version = 5 };
+
+            if (*at == 'w') {
+                write_deed(&f, &(struct key_write){ .key = 1, .version = 5 });
+            } else {
+                entry_write_removal(&note, datafile_room(&f, BLOCK_NOTE));
+            }
+        }
+        datafile_end_block(&f, BLOCK_ENTRIES, 0);
+        put(&f);
+        cr_assert(zero(int, (int)recovery_scan_open(&from, &scan, &d)), "%s", d.text);
+        while (recovery_scan_step(scan, given_count, &given, &error, &d)) {
+        }
+        cr_expect(eq(int, given > 0, rows[i].stays), "%s", rows[i].why);
+        recovery_scan_free(scan);
+    }
+}
+
 static void
 digests_count(void *arg, const struct removal_note *note)
 {
