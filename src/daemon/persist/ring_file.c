@@ -11,6 +11,7 @@ struct ring_file {
     struct buf      bytes;
     bool            changed; /* since they were written */
     /* The owner thread's. */
+    struct buf      unsaved;  /* a copy, so that the lock is free during the write */
     bool            failed;   /* the last write failed and was logged */
 };
 
@@ -32,6 +33,7 @@ ring_file_free(struct ring_file *f)
     if (f != NULL) {
         pthread_mutex_destroy(&f->lock);
         buf_free(&f->bytes);
+        buf_free(&f->unsaved);
         free(f);
     }
 }
@@ -69,20 +71,25 @@ ring_file_check(void *arg)
     buf_free(&found);
 }
 
+bool
+ring_file_take(struct ring_file *f)
+{
+    pthread_mutex_lock(&f->lock);
+    f->changed = f->changed && !buf_add(&f->unsaved, f->bytes.ptr, f->bytes.len);
+    pthread_mutex_unlock(&f->lock);
+    return f->unsaved.len > 0;
+}
+
 void
 ring_file_step(struct ring_file *f)
 {
     struct err_detail d = { "" };
-    struct buf unsaved = { 0 }; /* a copy, so that the lock is free during the write */
     err_t e = ERR_OK;
 
-    pthread_mutex_lock(&f->lock);
-    f->changed = f->changed && !buf_add(&unsaved, f->bytes.ptr, f->bytes.len);
-    pthread_mutex_unlock(&f->lock);
-    if (unsaved.len > 0) {
-        e = datadir_write_state(f->dir, DATADIR_RING, slice_of(unsaved.ptr, unsaved.len), &d);
+    if (f->unsaved.len > 0) {
+        e = datadir_write_state(f->dir, DATADIR_RING, slice_of(f->unsaved.ptr, f->unsaved.len), &d);
     }
-    buf_free(&unsaved);
+    f->unsaved.len = 0;
     if (e) {
         pthread_mutex_lock(&f->lock);
         f->changed = f->bytes.len > 0; /* retry later */

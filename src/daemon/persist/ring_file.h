@@ -21,5 +21,7 @@ void ring_file_append(struct ring_file *f, struct slice more);
 /* Lets the next step write the entries again if another program has removed or changed the file.
  * For daemon/os/file_watch.h; arg is the struct ring_file. */
 void ring_file_check(void *arg);
-/* Writes the file if the entries have changed.  The log writer's thread. */
+/* Takes the entries for the next step.  True if they have changed.  The log writer's thread. */
+bool ring_file_take(struct ring_file *f);
+/* Writes the entries that were taken.  The log writer's thread. */
 void ring_file_step(struct ring_file *f);

@@ -113,8 +113,10 @@ writer_work(struct wal_thread *w, enum thread_req thread_req)
 {
     w->steps++;
     w->is_busy = true;
+    /* The saved ring says which keys this node has, so they must reach the disk first. */
+    bool precedes_ring = ring_file_take(w->config.ring) && wal_writer_syncs(w->wal_writer);
     bool worked = wal_writer_run(w->wal_writer, clock_now(), thread_req == THREAD_REQ_ROTATE,
-                                 thread_req == THREAD_REQ_SYNC);
+                                 thread_req == THREAD_REQ_SYNC || precedes_ring);
 
     if (!worked && wal_writer_wants_stop(w->wal_writer)) {
         w->config.stop(w->config.arg);
@@ -157,6 +159,7 @@ writer_main(void *arg)
     }
     pthread_mutex_unlock(&w->thread.lock);
     (void)wal_writer_run(w->wal_writer, clock_now(), false, true);
+    (void)ring_file_take(w->config.ring);
     ring_file_step(w->config.ring);
     panic_thread_stop();
     return NULL;

@@ -221,6 +221,12 @@ sync_is_due(const struct wal_writer *s, usec_t now)
            (s->fsync == SETTINGS_FSYNC_INTERVAL && now - s->synced >= s->every);
 }
 
+bool
+wal_writer_syncs(const struct wal_writer *s)
+{
+    return s->fsync != SETTINGS_FSYNC_NO;
+}
+
 static err_t
 round_try(struct wal_writer *s, usec_t now, bool cut, bool sync)
 {

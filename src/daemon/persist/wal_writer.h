@@ -41,6 +41,8 @@ void wal_writer_free(struct wal_writer *s);
  * a segment for a snapshot.  Returns false on disk failure; retry after wal_writer_idle_time().
  */
 bool wal_writer_run(struct wal_writer *s, usec_t now, bool cut, bool sync);
+/* False with fsync=no. */
+bool wal_writer_syncs(const struct wal_writer *s);
 /* Marks the directory as incomplete if another program has removed or changed a needed file since
  * the last call.  Make the first call right after the recovery: it accepts what it finds. */
 void wal_writer_check_files(struct wal_writer *s);

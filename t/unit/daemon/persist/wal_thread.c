@@ -13,6 +13,7 @@
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <pthread.h>
+#include <string.h>
 #include <time.h>
 
 static struct drive_node n;
@@ -128,6 +129,36 @@ Test(wal_thread, the_log_has_a_bound, .timeout = 120)
     while (wal_writer_bytes(wal_thread_writer(writer)) == bytes) {
         pass(1000);
     }
+    end();
+}
+
+static _Atomic bool log_is_synced, log_preceded_ring, ring_is_saved;
+
+static void
+order_note(void *arg, enum disk_call call, const char *name, size_t bytes)
+{
+    (void)arg;
+    (void)bytes;
+    if (name != NULL && strstr(name, DATADIR_RING) != NULL && call == DISK_WRITE) {
+        log_preceded_ring = log_is_synced;
+        ring_is_saved = true;
+    } else if (call == DISK_SYNC) {
+        log_is_synced = true;
+    }
+}
+
+Test(wal_thread, the_log_is_synced_before_a_ring_is_saved, .timeout = 120)
+{
+    disk_hook = order_note;
+    begin("fsync=interval=60000");
+    cr_assert(wal_thread_sync(writer));
+    log_is_synced = false;
+    wal_buffer_put_note(n.node->wal, 0, 1, 1);
+    ring_file_set(facts, SLICE("entries"));
+    while (!ring_is_saved) {
+        pass(1000);
+    }
+    cr_expect(log_preceded_ring);
     end();
 }
 
