@@ -99,6 +99,14 @@ peers_judge(const struct start_question *q, struct start_answer *a)
     return most_are_silent ? START_IF_CONFIRMED : START_TO_VERIFY;
 }
 
+/* The nodes of a minority lead for as long as it lasts, so they do not outwait each other. */
+static bool
+leader_is_awaited(const struct start_question *q, bool others_lead, struct start_answer *a)
+{
+    return others_lead && !q->tally.has_run_on &&
+           (!q->is_draft || is_within(a, q->waited, START_HIDES));
+}
+
 static bool
 level_one_hides(const struct start_question *q, const struct start_awaited *others,
                 struct start_answer *a)
@@ -107,7 +115,8 @@ level_one_hides(const struct start_question *q, const struct start_awaited *othe
     unsigned awaited = others->absent + (may_resume ? 0 : others->returning + others->comparing);
 
     return !q->shows_one && !q->tally.has_run_on &&
-           (q->others_lead_one || (awaited > 0 && is_within(a, q->waited, START_HIDES)));
+           (leader_is_awaited(q, q->others_lead_one, a) ||
+            (awaited > 0 && is_within(a, q->waited, START_HIDES)));
 }
 
 static void
@@ -127,7 +136,7 @@ worth_decide(const struct start_question *q, struct start_answer *a)
         } else {
             worth[WRITE_LEVEL_ALL] = peers_judge(q, a);
         }
-        if (q->others_lead_all && !q->tally.has_run_on) {
+        if (leader_is_awaited(q, q->others_lead_all, a)) {
             worth[WRITE_LEVEL_ALL] = START_HIDDEN;
         }
     }

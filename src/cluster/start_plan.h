@@ -154,6 +154,7 @@ struct start_question {
     bool has_entry;
     bool entry_is_kept; /* it is that of the saved ring, in which this node served */
     bool is_saved_ring;
+    bool is_draft;      /* of a minority */
     bool names_primary; /* another node, which may serve before gossip says so */
 
     /* The other nodes. */

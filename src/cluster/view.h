@@ -95,7 +95,7 @@ struct view_restored {
     bool awaits_offers;     /* it has taken over before the keys at level one were compared */
     struct view_awaited awaited;
     usec_t hidden_until;    /* at the latest; INT64_MAX: until those are back or given up */
-    usec_t one_until;       /* the same at level one */
+    usec_t one_until;       /* the same at level one; 0: until a node has compared */
     usec_t serves_by;       /* the end of its wait for other nodes, if none serves */
 };
 

@@ -2,6 +2,7 @@
 #include "cluster/view_quorum.h"
 #include "membership/agreement/membership_facts.h"
 #include "membership/agreement/membership_majority.h"
+#include "membership/agreement/membership_quorum.h"
 #include "membership/agreement/membership_votes.h"
 #include "membership/gossip/membership_members.h"
 #include "membership/knowledge/membership_life.h"
@@ -148,7 +149,11 @@ lead_follow(struct membership *c, usec_t now)
         membership_others_may_resume(c)) {
         return;
     }
-    if (!round->has_skipped) {
+    /* Keys without a serving owner get no offer, and this node may be kept from serving them. */
+    bool stays_out = !view_is_serving(c->view) &&
+                     (c->quorum->holds_ring || (c->self.features & CLUSTER_SLOW) != 0);
+
+    if (!round->has_skipped || stays_out) {
         bool has_ended = c->self.ready != 0;
 
         bit_announce(c, CLUSTER_LEADS_ONE, !has_ended);

@@ -76,6 +76,17 @@ membership_others_hide(const struct membership *c)
 }
 
 bool
+membership_others_lead(const struct membership *c, uint32_t bit)
+{
+    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
+        if (m.state < MEMBER_DEAD && (m.info->ring_ops & bit) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
 membership_others_may_resume(const struct membership *c)
 {
     for (const struct ring_entry *op = NULL; ring_entries_next(c->ops, &op);) {

@@ -19,6 +19,8 @@ bool membership_others_join(const struct membership *c);
 bool membership_others_compare(const struct membership *c);
 /* True if another primary has yet to offer its restored records above level one. */
 bool membership_others_hide(const struct membership *c);
+/* True if a live node announces that bit of CLUSTER_LEADS. */
+bool membership_others_lead(const struct membership *c, uint32_t bit);
 /* True if a process has ended, and the ring still has the entry by which it has served. */
 bool membership_others_may_resume(const struct membership *c);
 /* True if all other live nodes of the next ring have finished their resync for it, and no failover

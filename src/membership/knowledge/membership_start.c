@@ -31,6 +31,15 @@ hiding_end(struct membership *c)
     c->self.ring_ops &= ~(CLUSTER_HIDES | CLUSTER_BEHIND);
 }
 
+/* True if it ended while this node served other nodes' keys in a minority. */
+static bool
+last_run_has_led(const struct membership *c)
+{
+    const struct membership_saved *s = c->saved;
+
+    return s->rings.vote.number != 0 && !s->was_out && s->view != NULL && s->view->replicas > 1;
+}
+
 void
 membership_start_on_files(struct membership *c, bool is_directory)
 {
@@ -50,6 +59,7 @@ membership_start_on_files(struct membership *c, bool is_directory)
     if (c->self.weight > 0 && ring_plan_size(ring) > 0) {
         s->shows_one = s->is_judged = false;
         c->self.ring_ops |= CLUSTER_HIDES | (c->saved->was_out ? CLUSTER_BEHIND : 0);
+        c->self.ring_ops |= s->files == FILES_PLACE && last_run_has_led(c) ? CLUSTER_LEADS : 0;
     }
 }
 
@@ -171,12 +181,11 @@ others_describe(const struct membership *c, struct start_question *q, usec_t now
 
     q->others_serve = membership_others_serve(c);
     q->others_hide = membership_others_hide(c);
+    q->others_lead_one = membership_others_lead(c, CLUSTER_LEADS_ONE);
+    q->others_lead_all = membership_others_lead(c, CLUSTER_LEADS_ALL);
     for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
         unsigned theirs = precedence_of(c, m.info);
-        uint32_t bits = m.state < MEMBER_DEAD ? m.info->ring_ops : 0;
 
-        q->others_lead_one |= (bits & CLUSTER_LEADS_ONE) != 0;
-        q->others_lead_all |= (bits & CLUSTER_LEADS_ALL) != 0;
         q->member_has_ring |= member_has_ring(c, &m, now);
         q->member_precedes |= m.state < MEMBER_DEAD && m.info->weight > 0 &&
                               m.info->phase != PHASE_JOINING &&
@@ -233,6 +242,7 @@ membership_start_question(const struct membership *c, usec_t now)
         .has_entry = ring_entries_find(c->ops, c->self.id) != NULL,
         .entry_is_kept = entry_is_kept(c),
         .is_saved_ring = c->digest == ring_entries_digest(c->saved->rings.used),
+        .is_draft = c->ring->draft != 0,
     };
 }
 
@@ -363,7 +373,9 @@ membership_start_instruct(const struct membership *c, struct view *v)
     r->marks = s->has_marked;
     r->awaited = s->awaited;
     r->hidden_until = s->hidden_until;
-    r->one_until = s->began + START_HIDES;
+    r->one_until = c->ring->draft == 0 && membership_others_lead(c, CLUSTER_LEADS_ONE)
+                       ? 0
+                       : s->began + START_HIDES;
     r->serves_by = s->began + START_SECONDS * membership_scale_up(c, USEC_PER_SEC);
 }
 

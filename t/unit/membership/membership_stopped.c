@@ -506,6 +506,27 @@ Test(membership_stopped, late_nodes_hide_their_records_until_the_early_one_has_o
     }
 }
 
+Test(membership_stopped, node_that_has_served_alone_still_leads_after_a_restart_of_all)
+{
+    cluster_with_disks(3, "3", "quorum", false);
+    replace_late();
+    for (int i = 0; i < 3; i++) {
+        stop(i);
+    }
+    start_with_all_seeds(0);
+    pass(10 * SEC);
+    stop(0);
+    world.node[0].copies_late = true;
+    for (int i = 0; i < 3; i++) {
+        start_with_all_seeds(i);
+    }
+    pass(10 * SEC);
+    cr_expect(hides(1) && hides(2));
+    world.node[0].copies_late = false;
+    pass(5 * SEC);
+    expect_all_back(3);
+}
+
 Test(membership_stopped, node_resumes_although_the_ring_changes_after_it_has_marked_its_records)
 {
     const struct one *last = &world.node[3];

@@ -112,13 +112,14 @@ newer_offer(void *arg, const struct store_record *r)
     /* A page of large values would overflow the link. The handoff replaces their tombstones. A key
      * above level one must not miss meanwhile, so its primary has to ask for the value. */
     bool is_large = r->pinned || r->place != 0;
-    bool is_outdated = restored_worth(w->node, w->view, r) != START_TO_VERIFY;
+    enum start_worth worth = restored_worth(w->node, w->view, r);
+    bool is_outdated = worth != START_TO_VERIFY;
     bool is_touched = r->version == theirs->version && r->touches > theirs->touches;
 
     if (r->version > theirs->version + 1 &&
         (is_outdated || (is_large && worker_level_of(w, r->key) == WRITE_LEVEL_ONE))) {
         tombstone_offer(theirs);
-    } else if (is_outdated && is_touched) { /* this record may be evicted before it is offered */
+    } else if (worth == START_HIDDEN && is_touched) { /* it may be evicted before its offer */
         (void)invalidation_send_note(theirs->lister,
                                      store_record_note(w->node->store, store_hash(r->key), r));
     } else if (is_outdated) {
