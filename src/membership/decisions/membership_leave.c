@@ -144,7 +144,7 @@ offers_are_due(const struct membership *c)
            membership_others_serve(c) && (c->life->stage == STOP_DRAINING || !keeps_records(c));
 }
 
-/* True if quorum keys would be refused without this node, and a joining one is about to end that. */
+/* True if quorum keys need this node until a joining one has taken over. */
 static bool
 third_node_is_due(const struct membership *c)
 {
