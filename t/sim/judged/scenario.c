@@ -289,6 +289,8 @@ turnover_draw(struct draft *d, struct episode *e)
 
     if (e->kind == FAILURE_REFRESH) {
         most = count < spares_left(d) ? count : spares_left(d);
+    } else if (d->scenario->is_full && 2 * most > count) {
+        most = count / 2; /* more would keep their places, as in a shutdown: doc/limits.md */
     }
     order_draw(d, e, d->members, pick(r, 2) == 0 ? most : 1 + pick(r, most));
     e->gone = e->victims;
