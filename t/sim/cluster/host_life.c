@@ -26,6 +26,14 @@ host_can_dump(const struct host *h)
     return h->has_disk && !h->has_log && h->disk_stalled == 0;
 }
 
+/* True once after a merge. The daemon then replaces its files, which have forgotten removals. */
+static bool
+lone_life_has_ended(const struct host *h)
+{
+    return !store_is_lone(h->node->store, STORE_LONE_FORGETS | STORE_LONE_YIELDS) &&
+           store_is_lone(h->node->store, STORE_LONE_LOGGED);
+}
+
 void
 host_on_upkeep(void *arg)
 {
@@ -40,7 +48,7 @@ host_on_upkeep(void *arg)
             (void)store_compress(h->upkeep_ctx, TICK_BUDGET);
             next = next / 5 + 1;
         }
-        if (host_can_dump(h) && h->world->now >= h->disk_next) {
+        if (host_can_dump(h) && (lone_life_has_ended(h) || h->world->now >= h->disk_next)) {
             h->disk_next = h->world->now + (h->disk_every != 0 ? h->disk_every : DISK_EVERY);
             host_disk_write(&h->disk, h->upkeep_ctx, host_now(h));
             h->ops->saved(h->ops->arg, h);
