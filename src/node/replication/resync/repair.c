@@ -57,7 +57,11 @@ repair_until(const struct link *l)
     const struct worker *w = l->peers->worker;
     uint64_t missed = missed_writes_until(w, view_find(w->view, l->node)), lag = lag_until(w);
 
-    return !peers_node_can(l, CAN_OFFERS) ? 0 : missed > lag ? missed : lag;
+    /* What a node has written on its own outdates no record of the cluster that it joins. */
+    if (!peers_node_can(l, CAN_OFFERS) || store_is_lone(w->node->store, STORE_LONE_YIELDS)) {
+        return 0;
+    }
+    return missed > lag ? missed : lag;
 }
 
 bool

@@ -191,6 +191,15 @@ Test(repair, older_value_goes_if_the_missed_write_was_evicted)
     }
 }
 
+Test(repair, node_that_was_alone_repairs_no_other)
+{
+    write_is_lost();
+    take_over(true);
+    cr_assert_neq(repair_until(m.wire[FORMER][NEXT].link), 0);
+    store_end_lone_life(m.node[FORMER].node->store, false, m.node[FORMER].worker->now);
+    cr_expect_eq(repair_until(m.wire[FORMER][NEXT].link), 0);
+}
+
 Test(repair, listed_copy_that_has_missed_a_touch_goes_without_a_tombstone)
 {
     struct worker *w = m.node[FORMER].worker;
