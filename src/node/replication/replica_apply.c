@@ -384,7 +384,9 @@ primary_ignores_touches(const struct worker *w, struct slice key)
                            ? view_primary(w->view, key, store_hash(key))
                            : VIEW_NO_NODE;
 
-    return primary != VIEW_NO_NODE && !member_can(&w->view->node[primary].info, CAN_TOUCHES);
+    /* The release of a node that is only known from the ring is unknown. */
+    return primary != VIEW_NO_NODE && w->view->node[primary].info.nonce != 0 &&
+           !member_can(&w->view->node[primary].info, CAN_TOUCHES);
 }
 
 static void
