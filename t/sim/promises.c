@@ -192,6 +192,8 @@ rare_seeds_run(struct totals *sum)
         { FAILURES, 27020326, "two replaced owners return, and the later ones do not" },
         { FAILURE_EARLY, 19, "late nodes start beside one that has written alone" },
         { FAILURES, 28021177, "one of the last two nodes stops while drained ones join" },
+        { FAILURES, 32002592, "the drains of stops in turn would overflow the last nodes" },
+        { FAILURE_STOP_LOST, 33000070, "a ring names a primary of an unknown release" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -205,9 +205,13 @@ membership_stopped_most_go_on(const struct membership *c)
 
     /* Half of a shutdown in turn looks the same, but for these two signs. */
     bool is_meant = n.down == 0 || n.fresh == n.staying;
+    bool has_room = keys_have_room(c, growth_of(c, c->view), false);
 
-    return 2 * n.staying > n.placed || (2 * n.staying == n.placed && is_meant &&
-                                        keys_have_room(c, growth_of(c, c->view), false));
+    /* In such a shutdown each drain shrinks the ring, so that most nodes seem to go on again. */
+    if (2 * n.staying > n.placed) {
+        return has_room || !series_goes_on(c);
+    }
+    return 2 * n.staying == n.placed && is_meant && has_room;
 }
 
 /* Returns when the other stops count as over, or INT64_MAX while the cluster starts. */
