@@ -61,7 +61,8 @@ is_on_lost_disk(const struct judge *j, const struct call *write, const struct ca
 }
 
 /* True if the call ran on nodes that had started early, and for which the later ones wait. They do
- * not wait for a node that they had replaced before their own stop, or that has lost its files. */
+ * not wait for a node that they had replaced before their own stop, or that has lost its files. In
+ * overlapping reboots, the call may have run on a node that had yet to stop. */
 static bool
 is_awaited(const struct judge *j, const struct episode *outage, const struct call *c)
 {
@@ -70,7 +71,8 @@ is_awaited(const struct judge *j, const struct episode *outage, const struct cal
                                                  s->layout == LAYOUT_SITES);
 
     return c->began > outage->alone && c->ended < outage->together &&
-           (outage->wiped | outage->gone) == 0 && !may_be_replaced;
+           outage->failure != FAILURE_REBOOTS && (outage->wiped | outage->gone) == 0 &&
+           !may_be_replaced;
 }
 
 /* True if the call may have run while a node of that outage was down, or not yet found. */
