@@ -13,7 +13,8 @@
  * has_orphans: some keys may be only on nodes that do not serve. */
 bool membership_stopped_stays(const struct membership *c, node_id id, bool has_orphans);
 /* True if most nodes of the ring serve, and have announced no stop. Half of them count if
- * the others stop at once, or are older machines that they replace. */
+ * the others stop at once, or are older machines that they replace. Half of them, and most in a
+ * series of stops, also need room for the keys above level one. */
 bool membership_stopped_most_go_on(const struct membership *c);
 /* Returns when such a node is replaced, or INT64_MAX. regular: the end of rereplicate_after. */
 usec_t membership_stopped_replaced_at(const struct membership *c, usec_t regular);
