@@ -206,32 +206,46 @@ ends_isolation(const struct view *v, const struct view_node *n)
     return n->info.search == SEARCH_DONE && has_merged(v, n);
 }
 
+static bool
+is_former(const struct isolation *s, node_id id)
+{
+    for (unsigned i = 0; i < s->former_count; i++) {
+        if (s->former[i].id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum member_search
 isolation_next(const struct isolation *s, const struct view *v)
 {
-    bool all_suffice = true;
-    unsigned back = 0;
+    bool all_suffice = true, may_get_ring = false;
+    unsigned back = 0, sufficing = 0; /* of the former members */
 
     for (uint16_t i = 0; i < v->count; i++) {
         const struct view_node *n = &v->node[i];
+        bool suffices = i == v->self || n->info.search == SEARCH_MAJORITY;
 
-        for (unsigned k = 0; n->state < MEMBER_DEAD && k < s->former_count; k++) {
-            back += s->former[k].id == n->info.id;
-        }
-        if (i == v->self || n->state >= MEMBER_DEAD) {
+        if (n->state >= MEMBER_DEAD) {
             continue;
         }
-        if (ends_isolation(v, n)) {
+        if (i != v->self && ends_isolation(v, n)) {
             return SEARCH_DONE;
         }
+        back += is_former(s, n->info.id);
+        sufficing += suffices && is_former(s, n->info.id);
+        all_suffice &= suffices;
         /* A node that has just started may bring the saved ring of the real cluster. */
-        all_suffice &= n->info.search == SEARCH_MAJORITY &&
-                       (n->info.phase != PHASE_JOINING || n->in_ring || !view_is_serving(v));
+        may_get_ring |= i != v->self && n->info.phase == PHASE_JOINING && !n->in_ring &&
+                        view_is_serving(v);
     }
     if (2 * back <= s->former_count && !seeds_suffice(s, v, true)) {
         return SEARCH_MINORITY;
     }
-    return all_suffice ? SEARCH_DONE : SEARCH_MAJORITY;
+    /* Most former members would go on by themselves, so no further node holds them up. */
+    return (all_suffice || 2 * sufficing > s->former_count) && !may_get_ring ? SEARCH_DONE
+                                                                             : SEARCH_MAJORITY;
 }
 
 enum member_search

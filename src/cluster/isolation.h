@@ -4,6 +4,7 @@
  * A node with seeds starts isolated. That ends when it meets a member that is not isolated.
  * At the start of a whole cluster there is none. The isolation then ends once each of the nodes has
  * reached a majority of its seeds, or of the members of its last run. It counts itself among them.
+ * Most members of the last run do not wait for the rest to get that far.
  *
  * A node that needs no other one cannot tell its first start from a restart. It stays isolated
  * until it meets a member, or until former members have had the time to call it.

@@ -42,6 +42,18 @@ Test(isolation, serving_node_does_not_count_a_node_that_may_bring_a_saved_ring)
     free(v);
 }
 
+Test(isolation, most_former_members_do_not_wait_for_a_node_with_stale_seeds)
+{
+    struct isolation s = { .former = { { .id = '1' }, { .id = '2' }, { .id = '3' } },
+                           .former_count = 3 };
+    struct view *v = view_of(2, SEARCH_MINORITY);
+
+    cr_expect(isolation_next(&s, v) == SEARCH_MAJORITY, "the others may know a later cluster");
+    v->node[1].info.search = SEARCH_MAJORITY;
+    cr_expect(isolation_next(&s, v) == SEARCH_DONE);
+    free(v);
+}
+
 Test(isolation, ends_with_a_member_or_with_most_seeds)
 {
     static const struct {
