@@ -521,6 +521,9 @@ state_take(struct gateway *g, const struct addr *from, bool secret, struct slice
         metric_add(g->config.metrics, e == ERR_NOMEM ? M_MALLOC_FAILS : M_GOSSIP_BAD, 1);
     } else {
         metric_add(g->config.metrics, M_CLUSTER_SYNCS, 1);
+        if (from && !sender_starts(&s)) {
+            gateway_state_skip_dead(&s);
+        }
         state_judge(g, &s, from, now, out);
     }
     gateway_state_fini(&s);

@@ -303,3 +303,28 @@ gateway_state_is_minority(const struct gateway_state *s)
     }
     return 2 * live < owners;
 }
+
+void
+gateway_state_skip_dead(struct gateway_state *s)
+{
+    const struct ring_entry *placement = ring_entries_find(s->entries, 0);
+    bool skips = placement && placement->replicas > 1 && gateway_state_is_minority(s);
+    struct ring_entries *entries = skips ? ring_entries_new() : NULL;
+
+    for (size_t i = 0; entries && i < ring_entries_count(s->entries); i++) {
+        struct ring_entry op = *ring_entries_at(s->entries, i);
+        const struct view_node *n = gateway_state_find(s, op.node);
+
+        if (cluster_entry_is_serving(&op) && (!n || n->state >= MEMBER_DEAD)) {
+            op.state = RING_SYNCING_DISPUTED;
+        }
+        if (!ring_entries_merge(entries, &op)) {
+            ring_entries_free(entries);
+            return;
+        }
+    }
+    if (entries) {
+        ring_entries_free(s->entries);
+        s->entries = entries;
+    }
+}

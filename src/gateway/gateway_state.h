@@ -50,5 +50,8 @@ void gateway_state_fini(struct gateway_state *s);
 
 /* Returns the member with this id, or NULL. */
 struct view_node *gateway_state_find(const struct gateway_state *s, node_id id);
+/* Skips the dead primaries of a minority, as the views of its nodes do. A reply to a push/pull has
+ * the entries without that. No effect if out of memory. */
+void gateway_state_skip_dead(struct gateway_state *s);
 /* True if the sender suspects more than half of the nodes that own keys, or takes them for dead. */
 bool gateway_state_is_minority(const struct gateway_state *s);

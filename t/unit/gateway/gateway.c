@@ -174,6 +174,14 @@ Test(gateway, prefers_a_serving_minority_to_a_node_that_is_starting)
     cr_assert_eq(alive(), 3, "it follows the node that has entered");
 }
 
+Test(gateway, skips_the_dead_primaries_in_the_reply_of_a_minority)
+{
+    pull((struct states_spec){ .epoch = 1, .dead = 6 });
+    for (unsigned i = 0; i < 3; i++) {
+        cr_expect_eq(view->node[view_find(view, states_id(i))].serving, i == 0, "node %u", i);
+    }
+}
+
 Test(gateway, prefers_a_member_to_an_isolated_node_with_a_later_epoch)
 {
     const struct states_spec isolated = { .epoch = 5, .dead = 2, .searches = true };
