@@ -21,6 +21,20 @@ start_wait_lasts(const struct peers *p)
            !SETTINGS_LIVE(p->worker->node->settings->chosen[SETTING_peer_timeout]);
 }
 
+/* True if that node starts, and has not entered the ring. Gossip may lag behind its entry. */
+static inline bool
+start_wait_is_for(const struct view *v, uint16_t node)
+{
+    const struct member_info *m = &v->node[node].info;
+
+    if (m->phase != PHASE_JOINING) {
+        return false;
+    }
+    const struct ring_entry *entry = v->entries ? ring_entries_find(v->entries, m->id) : NULL;
+
+    return entry == NULL || entry->run != m->nonce;
+}
+
 /* True if, besides, a command with this route has to wait. node: as in node/core/route.h. */
 static inline bool
 start_wait_holds(const struct peers *p, uint16_t node)
@@ -30,6 +44,5 @@ start_wait_holds(const struct peers *p, uint16_t node)
     }
     const struct link *l = peers_at(p, node);
 
-    return l == NULL || l->state != LINK_UP ||
-           p->worker->view->node[node].info.phase == PHASE_JOINING;
+    return l == NULL || l->state != LINK_UP || start_wait_is_for(p->worker->view, node);
 }
