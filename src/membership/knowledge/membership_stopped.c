@@ -116,6 +116,14 @@ struct census {
     unsigned down;
 };
 
+/* True if the node has been added lately, and after that member. */
+static bool
+is_fresh(const struct membership *c, const struct view_node *n, const struct member_info *than)
+{
+    return n->info.first_run > than->first_run + FRESH_GAP &&
+           c->swim_now - n->live_since < SERIES_GAP;
+}
+
 static struct census
 census_take(const struct membership *c)
 {
@@ -130,8 +138,7 @@ census_take(const struct membership *c)
 
             sum.placed++;
             sum.staying += stays;
-            sum.fresh += stays && n->info.first_run > c->self.first_run + FRESH_GAP &&
-                         c->swim_now - n->live_since < SERIES_GAP;
+            sum.fresh += stays && is_fresh(c, n, &c->self);
             sum.down += n->state >= MEMBER_DEAD;
         }
     }
@@ -148,6 +155,19 @@ quorum_needs_places(const struct membership *c)
 
     return c->view->quorum.is_used && c->view->quorum.owners_max == 0 && c->view->replicas > 2 &&
            n.placed > 2 && n.down > 0 && 2 * n.staying <= c->view->replicas;
+}
+
+/* True if a new machine has taken the place of that member in its site. */
+static bool
+site_has_successor(const struct membership *c, const struct member_info *m)
+{
+    for (const struct view_node *n = c->view->node; n < c->view->node + c->view->count; n++) {
+        if (n->in_ring && n->state < MEMBER_DEAD && n->info.first_run == n->info.nonce &&
+            is_fresh(c, n, m) && strcmp(n->info.zone, m->zone) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* True if several nodes are stopped, or one has been absent since all were. A node that has lost
@@ -168,8 +188,11 @@ series_goes_on(const struct membership *c)
         began = n->state < MEMBER_DEAD && n->live_since > began ? n->live_since : began;
     }
     for (struct swim_member m = SWIM_ALL; swim_member_next(c->swim, &m);) {
-        if (m.info->weight > 0 && cluster_member_restart_time(m.info) > 0 &&
-            (membership_entry(c, m.info->id) || m.state < MEMBER_DEAD || m.since > began)) {
+        if (m.info->weight == 0 || cluster_member_restart_time(m.info) == 0) {
+            continue;
+        }
+        if (membership_entry(c, m.info->id) || m.state < MEMBER_DEAD ||
+            (m.since > began && !(has_sites && site_has_successor(c, m.info)))) {
             stopped += !site || strcmp(site, m.info->zone) != 0;
             site = has_sites && m.info->zone[0] != '\0' ? m.info->zone : NULL;
         }
