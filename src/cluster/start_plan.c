@@ -269,8 +269,13 @@ after_entering(const struct start_question *q, struct start_answer *a)
     if (q->others_serve) {
         return START_RESYNC;
     }
-    if (q->member_precedes ||
-        (q->names_primary && is_within(a, q->unchanged, NEWS_WAIT * q->second))) {
+    bool follows = q->member_precedes ||
+                   (q->names_primary && is_within(a, q->unchanged, NEWS_WAIT * q->second));
+    /* Each further node that starts may precede this one, or bring a later ring. */
+    bool has_seen_service = q->unserved < q->waited;
+    unsigned patience = has_seen_service ? NEWS_WAIT + q->member_precedes : START_SECONDS;
+
+    if (follows && is_within(a, q->unserved, patience * q->second)) {
         return because(a, START_FOLLOWS, START_WAIT);
     }
     return has_doubts(a) && !q->is_marked ? START_WAIT : START_FOUND;

@@ -89,6 +89,7 @@ struct view_restored {
     bool is_open;           /* those above level one have had no verdict yet */
     bool has_handed_over;   /* the same, and its last run ended with a complete handover */
     bool has_lost_place;    /* the ring has given its keys to others since that run */
+    bool may_lose_place;    /* no voters have confirmed the ring, so a later one may have done so */
     bool is_awaited;        /* another node may be hiding records until this one has compared */
     bool is_foreign;        /* the files were those of another cluster */
     bool marks;             /* it is about to resume, and hides the doubtful ones first */

@@ -444,7 +444,8 @@ membership_quorum_report(struct membership *c, struct consensus_report *report, 
     report->withholds = !membership_majority_allows_leases(c, now);
     report->applied =
         c->work.seen >= v->ring_number && !c->life->has_left ? c->ring->view_digest : 0;
-    report->is_settled = self_is_settled(c);
+    report->is_settled =
+        c->self.phase != PHASE_JOINING && !membership_anti_entropy_may_lack_quorum_writes(c);
     report->is_waiting = v->quorum.is_waiting;
 }
 

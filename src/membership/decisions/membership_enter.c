@@ -187,9 +187,11 @@ answer_get(struct membership *c, usec_t now)
         .is_comparing = membership_anti_entropy_may_lack_writes(c),
     };
     struct start_answer a = membership_start_ask(c, progress, now);
+    enum write_level revealed = membership_start_take_worth(c, &a);
 
-    if (membership_start_take_worth(c, &a)) {
-        membership_anti_entropy_request(c, REASON_OTHER_LACKS, now);
+    if (revealed != WRITE_LEVEL_ONE) {
+        membership_anti_entropy_request(
+            c, revealed == WRITE_LEVEL_ALL ? REASON_REVEALED : REASON_OTHER_LACKS, now);
     }
     return a;
 }
@@ -210,10 +212,14 @@ static enum start_action
 entered_step(struct membership *c, usec_t now)
 {
     struct start_answer a = { .action = START_RESYNC };
+    bool none_serves = c->self.phase == PHASE_SYNCING && !membership_others_serve(c);
 
+    if (!none_serves) {
+        membership_start_on_service(c, now);
+    }
     /* The end of the start has to reach the view too. */
     if (membership_start_is_open(c) || view_restored_has_doubts(&c->view->restored) ||
-        (c->self.phase == PHASE_SYNCING && !membership_others_serve(c))) {
+        none_serves) {
         a = answer_get(c, now);
     }
     bool hides_values = c->saved->was_out && a.worth[START_LAST][WRITE_LEVEL_ALL] == START_HIDDEN;

@@ -18,7 +18,7 @@
 void
 membership_start_begin(struct membership *c, usec_t now)
 {
-    c->start->began = now;
+    c->start->began = c->start->served_at = now;
     c->start->shows_one = c->start->is_judged = true;
 }
 
@@ -40,6 +40,18 @@ last_run_has_led(const struct membership *c)
     return s->rings.vote.number != 0 && !s->was_out && s->view != NULL && s->view->replicas > 1;
 }
 
+/* True if it ended with a drain that left its keys on fewer nodes than a quorum write needs. */
+static bool
+last_run_has_cost_copies(const struct membership *c)
+{
+    const struct membership_saved *s = c->saved;
+    const struct ring_entry *own = ring_entries_find(s->rings.used, c->self.id);
+    unsigned left = ring_plan_size(s->rings.used);
+
+    return (own == NULL || own->kind != RING_ENTRY_MEMBER) && s->view != NULL && left > 0 &&
+           2 * left <= s->view->replicas;
+}
+
 void
 membership_start_on_files(struct membership *c, bool is_directory)
 {
@@ -48,6 +60,10 @@ membership_start_on_files(struct membership *c, bool is_directory)
     bool has_place = ring_entries_find(ring, c->self.id) != NULL ||
                      (ring_plan_size(ring) > 0 && write_level_may_exceed_one(c->settings));
 
+    /* Earlier nodes must not count on its writes, but it is no new machine either. */
+    if (is_directory && last_run_has_cost_copies(c) && c->self.first_run < c->self.nonce) {
+        c->self.first_run = c->self.nonce - 1;
+    }
     if (is_directory && has_place) {
         s->files = FILES_PLACE;
         s->claim =
@@ -79,6 +95,12 @@ membership_start_on_action(struct membership *c, enum start_action action, usec_
         s->shows_one = true; /* all are back with the same records */
         hiding_end(c);
     }
+}
+
+void
+membership_start_on_service(struct membership *c, usec_t now)
+{
+    c->start->served_at = now;
 }
 
 void
@@ -228,6 +250,7 @@ membership_start_question(const struct membership *c, usec_t now)
                                                 : START_GATHERING,
         .second = membership_scale_up(c, USEC_PER_SEC),
         .waited = now - s->began,
+        .unserved = now - s->served_at,
         .in_stage = now - s->told_at,
         .unchanged = now - c->ring->changed_at,
         .seeks = !is_alone && now < c->life->join_until,
@@ -307,23 +330,29 @@ hides_above_one(const struct membership_start *s)
            any_tier_is(s, WRITE_LEVEL_QUORUM, START_HIDDEN);
 }
 
-bool
+enum write_level
 membership_start_take_worth(struct membership *c, const struct start_answer *a)
 {
     struct membership_start *s = c->start;
-    bool had_hidden = hides_above_one(s), is_revealed = false;
+    bool is_drafted = c->ring->draft != 0;
+    /* The owners in a confirmed ring can vouch for single keys. */
+    bool is_confirmed =
+        s->is_drafted && !is_drafted && any_tier_is(s, WRITE_LEVEL_QUORUM, START_HIDDEN);
+    enum write_level revealed = is_confirmed ? WRITE_LEVEL_QUORUM : WRITE_LEVEL_ONE;
 
     for (unsigned i = 0; i < START_TIERS * START_LEVELS; i++) {
-        enum start_worth *was = &s->worth[i / START_LEVELS][i % START_LEVELS];
-        enum start_worth is = a->worth[i / START_LEVELS][i % START_LEVELS];
+        enum write_level level = i % START_LEVELS;
+        enum start_worth *was = &s->worth[i / START_LEVELS][level];
+        enum start_worth is = a->worth[i / START_LEVELS][level];
 
-        is_revealed |= i % START_LEVELS != WRITE_LEVEL_ONE && *was == START_HIDDEN && is != *was;
+        revealed = *was == START_HIDDEN && is != *was && level > revealed ? level : revealed;
         c->out.view_stale |= is != *was;
         *was = is;
     }
+    c->out.view_stale |= is_drafted != s->is_drafted;
+    s->is_drafted = is_drafted;
     s->shows_one |= membership_may_serve(c) && !any_tier_is(s, WRITE_LEVEL_ONE, START_HIDDEN);
-    assert(had_hidden || !is_revealed);
-    return is_revealed;
+    return revealed;
 }
 
 void
@@ -370,6 +399,7 @@ membership_start_instruct(const struct membership *c, struct view *v)
     r->is_awaited = hider_awaits_self(c, v);
     r->is_foreign = s->is_foreign;
     r->has_lost_place = s->has_lost_place;
+    r->may_lose_place = s->is_drafted || c->ring->draft != 0;
     r->marks = s->has_marked;
     r->awaited = s->awaited;
     r->hidden_until = s->hidden_until;

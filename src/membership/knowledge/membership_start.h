@@ -21,6 +21,7 @@ struct start_progress {
 struct membership_start {
     enum { FILES_NONE, FILES_MEMORY, FILES_DISCARDED, FILES_PLACE } files;
     usec_t began, told_at; /* told_at 0: it has not given its saved ring to the others */
+    usec_t served_at;      /* when it last knew of a node that serves, or began */
     bool was_refused;      /* a node has rejected its keys */
     bool has_marked;       /* it has carried out START_MARK */
     bool has_resumed;
@@ -33,6 +34,7 @@ struct membership_start {
     enum start_worth worth[START_TIERS][START_LEVELS];
     bool shows_one, is_judged; /* as in struct start_question */
     bool has_lost_place;
+    bool is_drafted; /* the ring was a draft at the last answer */
     struct view_awaited awaited;
     usec_t hidden_until; /* as in struct view_restored */
 };
@@ -51,6 +53,8 @@ const struct member_info *membership_start_find_ring(const struct membership *c,
 
 /* Note that an action has been carried out. */
 void membership_start_on_action(struct membership *c, enum start_action action, usec_t now);
+/* This node or another one serves. */
+void membership_start_on_service(struct membership *c, usec_t now);
 /* A node has rejected this one's keys or certificate. */
 void membership_start_on_refusal(struct membership *c);
 void membership_start_on_majority(struct membership *c);
@@ -59,8 +63,9 @@ void membership_start_on_claim(struct membership *c, struct start_claim claim);
 /* Most nodes of its ring have entered it, so no other cluster disputes it. */
 void membership_start_on_confirmed(struct membership *c);
 void membership_start_on_foreign_files(struct membership *c);
-/* Adopts the worth of an answer. Returns true if that reveals records above level one. */
-bool membership_start_take_worth(struct membership *c, const struct start_answer *a);
+/* Adopts the worth of an answer. Returns the highest level at which that reveals records, or
+ * level one. */
+enum write_level membership_start_take_worth(struct membership *c, const struct start_answer *a);
 /* The workers have offered or dropped the records above level one that c->view does not hide. */
 void membership_start_on_round(struct membership *c);
 

@@ -76,7 +76,7 @@ round_restart(struct membership *c)
     }
     c->anti_entropy->part = has_parts ? VIEW_PART_PRIORITY : VIEW_PART_WHOLE;
     c->anti_entropy->has_skipped &= c->anti_entropy->copied; /* then it offers nothing again */
-    c->anti_entropy->has_repaired = false;
+    c->anti_entropy->has_repaired = c->anti_entropy->spares_quorum = false;
     c->anti_entropy->copy_round++;
 }
 
@@ -106,6 +106,9 @@ membership_anti_entropy_request(struct membership *c, enum membership_reason rea
     } else if (c->self.phase == PHASE_JOINING || c->self.weight == 0) {
         return;
     } else {
+        bool spares_quorum = reason == REASON_REVEALED && c->self.phase == PHASE_UP &&
+                             !membership_anti_entropy_may_lack_quorum_writes(c);
+
         if (c->self.phase != PHASE_SYNCING) {
             membership_anti_entropy_on_contact_lost(c, now);
             s->misses_some = true;
@@ -118,6 +121,7 @@ membership_anti_entropy_request(struct membership *c, enum membership_reason rea
         s->copied = s->caught_up = false;
         round_restart(c);
         s->has_repaired = only_fetches;
+        s->spares_quorum = spares_quorum;
         s->ring_missed = true;
     }
     c->out.view_stale = true;
@@ -197,7 +201,7 @@ round_end(struct membership *c, usec_t now)
     s->caught_up &= s->copied;
     s->haste = s->haste == HASTE_AWAITS_NOTES ? HASTE_NONE : s->haste;
     s->copied = true;
-    s->misses_some = s->fills = false;
+    s->misses_some = s->fills = s->spares_quorum = false;
     c->self.ready = c->view->next_ring_id;
     membership_announce_ring(c, now);
 }
@@ -311,6 +315,12 @@ membership_anti_entropy_may_lack_writes(const struct membership *c)
 
     return s->ring_missed || c->view->past_lost || (s->misses_some && s->part != VIEW_PART_REST) ||
            (s->was_away && s->has_offers && !has_offered);
+}
+
+bool
+membership_anti_entropy_may_lack_quorum_writes(const struct membership *c)
+{
+    return !c->anti_entropy->spares_quorum && membership_anti_entropy_may_lack_writes(c);
 }
 
 bool

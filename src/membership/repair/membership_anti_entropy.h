@@ -20,6 +20,7 @@ struct membership_anti_entropy {
     bool misses_some;       /* it serves, and compares its replicas; a resync does not count */
     bool fills;             /* struct view */
     bool copied;            /* the resync for the current view is complete */
+    bool spares_quorum;     /* it had compared its quorum keys, and has had no reason to since */
     bool has_repaired;      /* struct view */
     bool caught_up;         /* the barrier after the resync has begun; it drains writes in flight */
     bool owns_orphans;      /* only a resyncing node may have some of its keys */
@@ -74,8 +75,10 @@ void membership_anti_entropy_step(struct membership *c, bool is_degraded, usec_t
 /* True if the store has no unverified records, and no
  * comparison or ownership walk is due or running. */
 bool membership_anti_entropy_is_verified(const struct membership *c);
-/* True until it has compared its quorum keys after missed updates or an absence. */
+/* True until it has compared its keys above level one after missed updates or an absence. */
 bool membership_anti_entropy_may_lack_writes(const struct membership *c);
+/* The same for its quorum keys alone. */
+bool membership_anti_entropy_may_lack_quorum_writes(const struct membership *c);
 /* True if c->view has a past, and membership_progress.swept says that no walk needs it any more. */
 bool membership_anti_entropy_is_swept(const struct membership *c, uint64_t swept);
 /* Compares if the change of a ring entry requires it. */

@@ -82,7 +82,8 @@ last_run_worth(const struct view *v, struct slice key, uint64_t hash, enum write
     }
     /* Once the key has moved, its owners of today may not be those that took its last write. */
     if (of[level] == START_HIDDEN &&
-        (v->restored.has_lost_place || !most_owners_have_files(v, key, hash))) {
+        (v->restored.has_lost_place || v->restored.may_lose_place ||
+         !most_owners_have_files(v, key, hash))) {
         return START_HIDDEN;
     }
     /* Once the key has moved, any of the nodes that are gone may have been its replicas. */
@@ -152,9 +153,10 @@ restored_worth(struct node *n, const struct view *v, const struct store_record *
     }
     enum start_worth last = last_run_worth(v, r->key, hash, level);
     enum start_worth earlier = v->restored.worth[START_EARLIER][level];
+    bool owners_decide = level == WRITE_LEVEL_QUORUM && most_owners_have_files(v, r->key, hash) &&
+                         !(earlier == START_HIDDEN && v->restored.may_lose_place);
 
-    if (r->version > v->restored.earlier_until ||
-        (level == WRITE_LEVEL_QUORUM && most_owners_have_files(v, r->key, hash))) {
+    if (r->version > v->restored.earlier_until || owners_decide) {
         return last;
     }
     return last == START_HIDDEN || earlier == START_TO_VERIFY ? last : earlier;
