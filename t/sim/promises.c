@@ -194,6 +194,14 @@ rare_seeds_run(struct totals *sum)
         { FAILURES, 28021177, "one of the last two nodes stops while drained ones join" },
         { FAILURES, 32002592, "the drains of stops in turn would overflow the last nodes" },
         { FAILURE_STOP_LOST, 33000070, "a ring names a primary of an unknown release" },
+        { FAILURES, 31001775, "a wiped node with stale seeds meets the former members" },
+        { FAILURES, 31002601, "nodes reveal their values at all in turn, beside quorum keys" },
+        { FAILURES, 32000172, "a drain leaves the keys on one node, which is lost" },
+        { FAILURES, 32001556, "a site stops just after its machines were replaced" },
+        { FAILURES, 32002167, "a node misses the gossip that another one has started" },
+        { FAILURE_STOP_LOST, 33000144, "each further node that starts brings a later ring" },
+        { FAILURE_STOP_LOST, 33000146, "such a ring deposes the only node that serves" },
+        { FAILURE_STOP_LOST, 33000244, "a gateway asks a node of a minority for its ring" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

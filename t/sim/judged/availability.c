@@ -148,8 +148,12 @@ availability_allows_miss(const struct judge *j, const struct call *write, const 
             (is_lost || value_is_away(j, e, write, c))) {
             return true;
         }
-        /* Nodes that stop together may hand over only the keys above level one. */
-        if (scenario_is_turnover(e->failure) && e->at_once >= e->replicas &&
+        /* Nodes that stop together may hand over only the keys above level one. So do those of a
+         * full cluster that stop in turn, and keep their places. */
+        bool keeps_places = e->failure == FAILURE_SHRINK && s->is_full && s->files >= FILES_DUMP;
+        unsigned together = keeps_places ? scenario_count(e->gone) : e->at_once;
+
+        if (scenario_is_turnover(e->failure) && together >= e->replicas &&
             judge_level(j, c->key) == LEVEL_ONE && c->ended >= e->began &&
             write->began <= e->ended) {
             return true;

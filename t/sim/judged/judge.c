@@ -96,6 +96,16 @@ ran_on_empty_seed(const struct judge *j, const struct call *f)
            f->began < e->together;
 }
 
+/* True if a flush ran during the stops of an outage, and only on nodes that are then lost. */
+static bool
+ran_on_lost_nodes(const struct judge *j, const struct call *f)
+{
+    const struct episode *e = episode_of(j, scenario_is_outage, f);
+
+    return f->verb >= VERB_PREFIX && e != NULL && e->kept_until != 0 &&
+           f->ended > e->kept_until && f->began <= e->lost_at;
+}
+
 /* A short time to live counts as over at once. */
 static bool
 may_have_expired(const struct call *by, const struct call *c)
@@ -111,7 +121,8 @@ must_show(const struct judge *j, const struct call *earlier, const struct call *
     const struct episode *split = episode_of(j, scenario_splits, c), *end;
     const struct episode *early = episode_of(j, scenario_is_outage, c);
 
-    if (earlier->outcome != OUTCOME_OK || !precedes(earlier, c) || may_be_unsent(j, earlier)) {
+    if (earlier->outcome != OUTCOME_OK || !precedes(earlier, c) || may_be_unsent(j, earlier) ||
+        ran_on_lost_nodes(j, earlier)) {
         return false;
     }
     if (ran_on_empty_seed(j, earlier) &&
@@ -439,14 +450,14 @@ may_linger(const struct judge *j, const struct call *open, const struct call *la
 }
 
 /* True if a node may have taken its keys back before it has those at one. With two replicas, a
- * death beside a demoted node refuses quorum keys, and these must not wait for the rest. */
+ * death refuses quorum keys. They wait neither for a slow resync nor for a demoted node. */
 static bool
 may_take_over_early(const struct judge *j, const struct call *c)
 {
     const struct episode *e = episode_of(j, ends_a_process, c);
 
-    return e != NULL && e->kind == FAILURE_DEMOTED && e->replicas == 2 &&
-           j->scenario->top_level == LEVEL_QUORUM && c->ended >= e->ended;
+    return e != NULL && (e->kind == FAILURE_DEMOTED || j->scenario->resync_kb != 0) &&
+           e->replicas == 2 && j->scenario->top_level == LEVEL_QUORUM && c->ended >= e->ended;
 }
 
 /* True if a node that answers for the key may have no copy, or cannot read it. */

@@ -37,6 +37,9 @@ stops_play(struct workload *w, struct episode *e)
         if (e->pace != 0) {
             w->pace = e->is_audited || i + 2 >= e->order_count ? WORKLOAD_RESTS : WORKLOAD_IDLES;
             testbed_await_exits(t);
+            if (((e->gone | e->wiped) >> e->order[i] & 1) == 0) {
+                e->kept_until = now_of(w);
+            }
             w->pace = w->pace == WORKLOAD_IDLES ? WORKLOAD_RUNS : w->pace;
             testbed_run(t, e->pace);
         }
@@ -197,8 +200,12 @@ level_that_stays(const struct scenario *s, const struct episode *e)
     unsigned lost = e->gone | e->wiped;
     /* A node that has stopped later may have the only copy of a newer value. */
     bool later_is_lost = e->pace != 0 && (lost & ~(1U << e->order[0])) != 0;
+    /* Slow stops are a scale-down, and with a slow resync its drains end on the last node. */
+    bool heir_is_lost =
+        s->resync_kb != 0 && scenario_outlasts(s, e, lost & 1U << e->order[e->order_count - 1]);
 
-    if (!scenario_keeps_majority(e, lost) || (e->failure == FAILURE_BLACKOUT && s->is_full)) {
+    if (!scenario_keeps_majority(e, lost) || heir_is_lost ||
+        (e->failure == FAILURE_BLACKOUT && s->is_full)) {
         return LEVELS; /* a power cut empties the flash files */
     }
     return later_is_lost ? LEVEL_QUORUM : lost != 0 ? LEVEL_ALL : LEVEL_ONE;
