@@ -237,8 +237,8 @@ isolation_next(const struct isolation *s, const struct view *v)
         sufficing += suffices && is_former(s, n->info.id);
         all_suffice &= suffices;
         /* A node that has just started may bring the saved ring of the real cluster. */
-        may_get_ring |= i != v->self && n->info.phase == PHASE_JOINING && !n->in_ring &&
-                        view_is_serving(v);
+        may_get_ring |=
+            i != v->self && n->info.phase == PHASE_JOINING && !n->in_ring && view_is_serving(v);
     }
     if (2 * back <= s->former_count && !seeds_suffice(s, v, true)) {
         return SEARCH_MINORITY;

@@ -134,8 +134,8 @@ struct start_question {
 
     /* This run. */
     enum start_stage stage;
-    usec_t second; /* a second, or longer by the gossip profile */
-    usec_t waited; /* since its files were loaded */
+    usec_t second;   /* a second, or longer by the gossip profile */
+    usec_t waited;   /* since its files were loaded */
     usec_t unserved; /* since then, or since a node last served */
     usec_t in_stage;
     usec_t unchanged; /* since the last change of the ring */

@@ -202,6 +202,8 @@ rare_seeds_run(struct totals *sum)
         { FAILURE_STOP_LOST, 33000144, "each further node that starts brings a later ring" },
         { FAILURE_STOP_LOST, 33000146, "such a ring deposes the only node that serves" },
         { FAILURE_STOP_LOST, 33000244, "a gateway asks a node of a minority for its ring" },
+        { FAILURE_STOP_LOST, 33001002, "the second of four nodes stops, and the last one is lost" },
+        { FAILURE_STOP_LOST, 33001005, "the same, but it steps down without a drain" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -106,6 +106,9 @@ replacement_time(const struct membership *c, node_id id, usec_t since, bool leav
     if (c->view->has_hider && n && n->state == MEMBER_LEFT) {
         at = INT64_MAX;
     }
+    if (!leaves_orphans && !c->view->orphans && membership_stopped_is_third(c, id)) {
+        return INT64_MAX; /* until the earlier ones are replaced */
+    }
     if (!membership_stopped_stays(c, id, leaves_orphans || c->quorum->holds_ring)) {
         return leaves_orphans || replicas_are_urgent(c) ? since : at;
     }

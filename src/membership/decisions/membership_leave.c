@@ -3,6 +3,7 @@
 #include "membership/agreement/membership_majority.h"
 #include "membership/agreement/membership_quorum.h"
 #include "membership/agreement/membership_request.h"
+#include "membership/decisions/membership_heirs.h"
 #include "membership/decisions/membership_takeover.h"
 #include "membership/gossip/membership_barrier.h"
 #include "membership/gossip/membership_members.h"
@@ -107,27 +108,6 @@ transfer_awaits(struct membership *c, enum membership_unfinished what, usec_t no
     return false;
 }
 
-/* True if this node may have the last copy of keys that other nodes are still resyncing: too
- * many replicas are in resync or suspected, or no other node serves. */
-static bool
-copies_are_due(const struct membership *c)
-{
-    bool others_serve = membership_others_serve(c);
-    unsigned copying = 0, suspected = 0;
-
-    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
-        const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
-        bool returns = m.info->phase < PHASE_UP &&
-                       (!others_serve || (op && op->state == RING_SYNCING));
-        bool compares = m.info->phase == PHASE_UP && m.info->ready == 0 &&
-                        member_can(m.info, CAN_OFFERS);
-
-        copying += m.state == MEMBER_ALIVE && m.info->weight > 0 && (returns || compares);
-        suspected += m.state >= MEMBER_SUSPECT && cluster_entry_is_serving(op) && op->weight > 0;
-    }
-    return copying > 0 && (!others_serve || copying + suspected + 1 >= membership_replicas(c));
-}
-
 static bool
 entry_is_kept(const struct membership *c)
 {
@@ -162,62 +142,30 @@ entry_is_needed(struct membership *c, usec_t now)
     return (entry_is_kept(c) && c->change->kind == CHANGE_NONE &&
             membership_takeover_is_due(c, now)) ||
            (offers_are_due(c) && transfer_awaits(c, UNFINISHED_OFFERS, now)) ||
-           (entry_is_kept(c) && (copies_are_due(c) || third_node_is_due(c)) &&
+           (entry_is_kept(c) && (membership_heirs_still_copy(c) || third_node_is_due(c)) &&
             transfer_awaits(c, UNFINISHED_COPY, now));
 }
 
-/* True if another node serves and has announced no stop. */
+/* Instead of a drain to two nodes, has the earlier stopped ones replaced. Returns true until they
+ * have left the ring. */
 static bool
-node_stays(const struct membership *c, const struct view_node *n)
-{
-    node_id id = n->info.id;
-    const struct ring_entry *op = ring_entries_find(c->ops, id);
-    struct swim_member m;
-
-    return id != c->self.id && cluster_entry_is_serving(op) && op->state == RING_UP &&
-           op->weight > 0 && membership_find_live(c, id, &m) &&
-           m.info->phase != PHASE_DRAINING && m.info->nonce <= op->run;
-}
-
-static bool
-node_is_self(const struct membership *c, const struct view_node *n)
-{
-    return n->info.id == c->self.id;
-}
-
-/* True if this node owns keys of which no other owner stays, or may be the fallback of some. */
-static bool
-has_last_copies(const struct membership *c)
-{
-    return c->view->orphans || membership_ring_strands(c, node_is_self, node_stays);
-}
-
-/* True if the ring could not go on without this node's last copies of quorum keys, or its vote. */
-static bool
-quorum_needs_handover(const struct membership *c)
-{
-    bool quorum_goes_on =
-        c->view->quorum.is_used && !c->view->orphans && membership_stopped_most_go_on(c);
-
-    return quorum_goes_on && (has_last_copies(c) || !membership_majority_remains(c) ||
-                              membership_stopped_yields_to_locks(c));
-}
-
-/* True if this node may give up its place at a temporary stop: a node of the majority remains. */
-static bool
-entry_can_go(const struct membership *c)
+earlier_nodes_give_way(struct membership *c, usec_t now)
 {
     const struct view *v = c->view;
 
-    assert(c->life->stage != STOP_NONE);
-    for (uint16_t i = 0; v->replicas > 1 && !v->minority && i < v->count; i++) {
-        if (node_stays(c, &v->node[i])) {
-            return c->self.weight > 0
-                       ? quorum_needs_handover(c) || !membership_stopped_stays(c, c->self.id, false)
-                       : c->settings->cluster.witness;
+    if (c->life->stage != STOP_KEEPING || !entry_is_kept(c) || v->orphans || v->has_hider ||
+        c->quorum->holds_ring || !membership_stopped_self_is_third(c) ||
+        !membership_heirs_can_take_place(c) || !transfer_awaits(c, UNFINISHED_COPY, now)) {
+        return false;
+    }
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        const struct ring_entry *op = membership_entry(c, n->info.id);
+
+        if (n->state == MEMBER_LEFT && n->info.weight > 0 && op && op->state == RING_SYNCING) {
+            membership_request_verdict(c, op, RING_REPLACED, now);
         }
     }
-    return false;
+    return true;
 }
 
 /* Hands the keys over, now or once they are copied. Returns false if no node can take them. */
@@ -227,10 +175,11 @@ entry_give_up(struct membership *c, usec_t now)
     if (!entry_is_kept(c) || !membership_others_serve(c)) {
         return false;
     }
-    bool may_drain = c->life->stage == STOP_KEEPING && now < c->deadline->until && entry_can_go(c);
+    bool may_drain = c->life->stage == STOP_KEEPING && now < c->deadline->until &&
+                     membership_heirs_can_take_place(c);
 
-    if (may_drain && (has_last_copies(c) || !membership_majority_remains(c) ||
-         membership_ring_lacks_quorum(c, true))) {
+    if (may_drain && (membership_heirs_lack_keys(c) || !membership_majority_remains(c) ||
+                      membership_ring_lacks_quorum(c, true))) {
         membership_life_on(c, LIFE_ON_DRAIN);
         MEMBERSHIP_NOTE(c, MEMBERSHIP_DRAINS);
     }
@@ -245,7 +194,8 @@ hand_over(struct membership *c, bool for_good, usec_t now)
 {
     membership_life_on(c, for_good ? LIFE_ON_DRAIN : LIFE_ON_KEEP);
     membership_deadline_allow_transfer(c, now);
-    if (entry_is_needed(c, now) || !entry_give_up(c, now) || c->change->kind != CHANGE_NONE) {
+    if (entry_is_needed(c, now) || earlier_nodes_give_way(c, now) || !entry_give_up(c, now) ||
+        c->change->kind != CHANGE_NONE) {
         membership_announce_ring(c, now);
     }
 }
@@ -297,36 +247,6 @@ dropped_offers_are_due(struct membership *c, usec_t now)
            transfer_awaits(c, UNFINISHED_OFFERS, now);
 }
 
-/* True if another node stops and may yet drain.  The next ring would then change again, and its
- * new primaries would lack the keys that this node had left to that one. */
-static bool
-others_are_undecided(const struct membership *c)
-{
-    for (struct swim_member m = SWIM_OTHERS; swim_member_next(c->swim, &m);) {
-        const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
-
-        if (m.state == MEMBER_ALIVE && m.info->phase == PHASE_DRAINING && m.info->weight > 0 &&
-            cluster_entry_is_serving(op) && op->state == RING_UP) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* True if quorum keys of this node could go to a dead one, which has not copied them. With more
- * replicas, a drain has dead nodes replaced unless the ring is held. */
-static bool
-quorum_holds_drain(const struct membership *c)
-{
-    const struct view *v = c->view;
-    bool heir_is_out = false;
-
-    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        heir_is_out |= n->in_ring && n->in_next && n->info.weight > 0 && !n->serving;
-    }
-    return c->quorum->holds_ring || (v->quorum.is_used && v->replicas == 1 && heir_is_out);
-}
-
 /* True if its drain is complete, and it is in the ring only for the sake of other drains. */
 static bool
 drain_is_done(const struct membership *c)
@@ -344,7 +264,7 @@ quorum_keys_need_entry(const struct membership *c)
 
     return c->life->stage == STOP_DRAINING && !c->change->has_drained && keeps_records(c) &&
            c->view->quorum.is_used && c->view->quorum.has_leases && own &&
-           own->state != RING_JOINING && has_last_copies(c);
+           own->state != RING_JOINING && membership_heirs_lack_keys(c);
 }
 
 /* True if the new owners have to copy its keys from their other replicas, as after a death. */
@@ -355,7 +275,8 @@ drain_needs_replicas(const struct membership *c, const struct ring_entry *own)
                         ? c->work.device > CLUSTER_DEVICE_SLOW
                         : own->state == RING_SYNCING && !c->change->has_drained;
 
-    return is_unfit && membership_is_voted(c) && !c->view->minority && !has_last_copies(c);
+    return is_unfit && membership_is_voted(c) && !c->view->minority &&
+           !membership_heirs_lack_keys(c);
 }
 
 /*
@@ -384,7 +305,7 @@ drain_goes_on(struct membership *c, usec_t now)
     }
     is_copied = own->state == RING_LEAVING && !membership_barrier_is_open(c) &&
                 !c->out.view_stale && membership_others_ready(c) && !membership_others_join(c) &&
-                !others_are_undecided(c) && !quorum_holds_drain(c) &&
+                !membership_heirs_are_undecided(c) && !membership_heirs_are_out(c) &&
                 !membership_takeover_heir_is_back(c, now);
     if (own->state == RING_LEAVING && !is_copied && transfer_awaits(c, UNFINISHED_COPY, now)) {
         return true;
@@ -407,7 +328,7 @@ entry_retires(struct membership *c, usec_t now)
     const struct ring_entry *own = membership_self_entry(c);
 
     if (c->life->stage != STOP_KEEPING || !own || own->state != RING_SYNCING ||
-        (membership_barrier_is_open(c) && c->is_routine) || !entry_can_go(c) ||
+        (membership_barrier_is_open(c) && c->is_routine) || !membership_heirs_can_take_place(c) ||
         membership_majority_remains(c)) {
         return false;
     }
@@ -443,7 +364,7 @@ stop_is_held(struct membership *c, usec_t now)
 static bool
 hand_over_goes_on(struct membership *c, usec_t now)
 {
-    if (!drain_is_done(c) && entry_is_needed(c, now)) {
+    if ((!drain_is_done(c) && entry_is_needed(c, now)) || earlier_nodes_give_way(c, now)) {
         return true;
     }
     if (entry_give_up(c, now) && c->change->kind != CHANGE_NONE) {
@@ -469,7 +390,7 @@ membership_leave_has_handed_over(const struct membership *c)
         bool is_successor = n->in_ring && (n->place == RING_UP || n->place == RING_LEAVING);
         bool takes_keys = (n->serving || is_successor) && n->info.weight > 0;
 
-        if (takes_keys && (n->state != MEMBER_ALIVE || !node_stays(c, n))) {
+        if (takes_keys && (n->state != MEMBER_ALIVE || !membership_heirs_node_stays(c, n))) {
             return false;
         }
     }
@@ -481,7 +402,7 @@ membership_leave_has_handed_over(const struct membership *c)
     if (!has_finished || !is_current || has_new_owners) {
         return false;
     }
-    return membership_others_serve(c) && !copies_are_due(c);
+    return membership_others_serve(c) && !membership_heirs_still_copy(c);
 }
 
 static void

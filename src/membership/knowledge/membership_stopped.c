@@ -237,6 +237,45 @@ membership_stopped_most_go_on(const struct membership *c)
     return 2 * n.staying == n.placed && is_meant && has_room;
 }
 
+/* True if two nodes go on. They serve all quorum keys in a ring of three, and in a ring of two. But
+ * after a shutdown, a ring of two cannot resume without the one that breaks their tie. */
+static bool
+two_go_on(const struct membership *c, struct census n)
+{
+    return c->settings->disk.data_dir[0] != '\0' && c->view->quorum.is_used &&
+           c->view->quorum.owners_max == 0 && c->view->replicas == 3 && n.staying == 2;
+}
+
+bool
+membership_stopped_is_third(const struct membership *c, node_id id)
+{
+    struct census n = census_take(c);
+    const struct view_node *last = NULL;
+
+    for (const struct view_node *o = c->view->node; o < c->view->node + c->view->count; o++) {
+        if (o->in_ring && o->in_next && o->info.weight > 0 && o->state == MEMBER_LEFT &&
+            (last == NULL || o->since > last->since)) {
+            last = o;
+        }
+    }
+    return two_go_on(c, n) && n.placed > 3 && last != NULL && last->info.id == id;
+}
+
+bool
+membership_stopped_self_is_third(const struct membership *c)
+{
+    struct census n = census_take(c);
+    bool follows_stop = false;
+
+    for (const struct view_node *o = c->view->node; o < c->view->node + c->view->count; o++) {
+        if (o->in_ring && o->info.weight > 0 && o->state == MEMBER_DEAD) {
+            return false;
+        }
+        follows_stop |= o->in_ring && o->info.weight > 0 && o->state == MEMBER_LEFT;
+    }
+    return two_go_on(c, n) && follows_stop && n.placed == n.down + n.staying + 1;
+}
+
 /* Returns when the other stops count as over, or INT64_MAX while the cluster starts. */
 static usec_t
 series_pauses_at(const struct membership *c)

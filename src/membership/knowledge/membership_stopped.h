@@ -16,6 +16,11 @@ bool membership_stopped_stays(const struct membership *c, node_id id, bool has_o
  * the others stop at once, or are older machines that they replace. Half of them, and most in a
  * series of stops, also need room for the keys above level one. */
 bool membership_stopped_most_go_on(const struct membership *c);
+/* True if two nodes go on, and that one has stopped last. Quorum keys then need only the earlier
+ * ones replaced, and a ring of three outlasts the loss of any machine. */
+bool membership_stopped_is_third(const struct membership *c, node_id id);
+/* The same for this node, which still serves, until the earlier ones have left the ring. */
+bool membership_stopped_self_is_third(const struct membership *c);
 /* Returns when such a node is replaced, or INT64_MAX. regular: the end of rereplicate_after. */
 usec_t membership_stopped_replaced_at(const struct membership *c, usec_t regular);
 /* True if quorum keys would be refused only until that replacement, and no other stop is recent. */

@@ -102,8 +102,8 @@ ran_on_lost_nodes(const struct judge *j, const struct call *f)
 {
     const struct episode *e = episode_of(j, scenario_is_outage, f);
 
-    return f->verb >= VERB_PREFIX && e != NULL && e->kept_until != 0 &&
-           f->ended > e->kept_until && f->began <= e->lost_at;
+    return f->verb >= VERB_PREFIX && e != NULL && e->kept_until != 0 && f->ended > e->kept_until &&
+           f->began <= e->lost_at;
 }
 
 /* A short time to live counts as over at once. */

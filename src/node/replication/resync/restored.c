@@ -81,9 +81,8 @@ last_run_worth(const struct view *v, struct slice key, uint64_t hash, enum write
         return of[level] == START_TO_VERIFY && is_handed_over ? START_IF_CONFIRMED : of[level];
     }
     /* Once the key has moved, its owners of today may not be those that took its last write. */
-    if (of[level] == START_HIDDEN &&
-        (v->restored.has_lost_place || v->restored.may_lose_place ||
-         !most_owners_have_files(v, key, hash))) {
+    if (of[level] == START_HIDDEN && (v->restored.has_lost_place || v->restored.may_lose_place ||
+                                      !most_owners_have_files(v, key, hash))) {
         return START_HIDDEN;
     }
     /* Once the key has moved, any of the nodes that are gone may have been its replicas. */
