@@ -43,7 +43,8 @@ class Machine(contextlib.ExitStack):
         if role == "node":
             self.disk = self.enter_context(FileServer())
             state = self.root / "var/lib/magpie"
-            shutil.move(state / ".cluster.keys", self.disk.export)
+            for file in list(state.iterdir()):
+                shutil.move(file, self.disk.export)
             state.rmdir()
             state.symlink_to(self.disk.path)
         self.callback(self.lose_power)
