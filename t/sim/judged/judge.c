@@ -102,8 +102,8 @@ ran_on_lost_nodes(const struct judge *j, const struct call *f)
 {
     const struct episode *e = episode_of(j, scenario_is_outage, f);
 
-    return f->verb >= VERB_PREFIX && e != NULL && e->kept_until != 0 && f->ended > e->kept_until &&
-           f->began <= e->lost_at;
+    return f->verb >= VERB_PREFIX && e != NULL && f->began >= e->kept_until &&
+           f->began < e->stopped_at;
 }
 
 /* A short time to live counts as over at once. */
@@ -121,8 +121,7 @@ must_show(const struct judge *j, const struct call *earlier, const struct call *
     const struct episode *split = episode_of(j, scenario_splits, c), *end;
     const struct episode *early = episode_of(j, scenario_is_outage, c);
 
-    if (earlier->outcome != OUTCOME_OK || !precedes(earlier, c) || may_be_unsent(j, earlier) ||
-        ran_on_lost_nodes(j, earlier)) {
+    if (earlier->outcome != OUTCOME_OK || !precedes(earlier, c) || may_be_unsent(j, earlier)) {
         return false;
     }
     if (ran_on_empty_seed(j, earlier) &&
@@ -131,7 +130,7 @@ must_show(const struct judge *j, const struct call *earlier, const struct call *
         return false;
     }
     if (level == LEVEL_QUORUM) {
-        return true;
+        return !ran_on_lost_nodes(j, earlier);
     }
     if ((split != NULL && split_separates(j, split, earlier, c)) ||
         is_on_lost_disk(j, earlier, c)) {

@@ -1,4 +1,6 @@
 #include "outage.h"
+#include "cluster/ring_plan.h"
+#include "cluster/view.h"
 
 #define SECONDS(n) ((n) * USEC_PER_SEC)
 #define STEP       (100 * USEC_PER_MSEC)
@@ -20,6 +22,13 @@ idle(struct workload *w, usec_t time)
 
 /* -- going down -------------------------------------------------------------------------------- */
 
+/* True if the drains of the other nodes have left this one alone in the ring. */
+static bool
+is_sole_heir(const struct host *h)
+{
+    return ring_plan_size(atomic_load(&h->node->view)->entries) == 1;
+}
+
 /* The writers stop before the last nodes do, as doc/operations.md asks. */
 static void
 stops_play(struct workload *w, struct episode *e)
@@ -32,14 +41,18 @@ stops_play(struct workload *w, struct episode *e)
     }
     e->began = now_of(w);
     for (unsigned i = 0; i < e->order_count; i++) {
+        bool is_lost = ((e->gone | e->wiped) >> e->order[i] & 1) != 0;
+
+        if (is_lost && e->pace != 0 && e->replicas > 2 && is_sole_heir(&t->host[e->order[i]])) {
+            e->loses_below = LEVELS;
+        }
         e->second = i == 1 ? now_of(w) : e->second;
         testbed_stop(t, e->order[i]);
         if (e->pace != 0) {
             w->pace = e->is_audited || i + 2 >= e->order_count ? WORKLOAD_RESTS : WORKLOAD_IDLES;
             testbed_await_exits(t);
-            if (((e->gone | e->wiped) >> e->order[i] & 1) == 0) {
-                e->kept_until = now_of(w);
-            }
+            e->stopped_at = now_of(w);
+            e->kept_until = is_lost ? e->kept_until : now_of(w);
             w->pace = w->pace == WORKLOAD_IDLES ? WORKLOAD_RUNS : w->pace;
             testbed_run(t, e->pace);
         }
@@ -200,12 +213,8 @@ level_that_stays(const struct scenario *s, const struct episode *e)
     unsigned lost = e->gone | e->wiped;
     /* A node that has stopped later may have the only copy of a newer value. */
     bool later_is_lost = e->pace != 0 && (lost & ~(1U << e->order[0])) != 0;
-    /* Slow stops are a scale-down, and with a slow resync its drains end on the last node. */
-    bool heir_is_lost =
-        s->resync_kb != 0 && scenario_outlasts(s, e, lost & 1U << e->order[e->order_count - 1]);
 
-    if (!scenario_keeps_majority(e, lost) || heir_is_lost ||
-        (e->failure == FAILURE_BLACKOUT && s->is_full)) {
+    if (!scenario_keeps_majority(e, lost) || (e->failure == FAILURE_BLACKOUT && s->is_full)) {
         return LEVELS; /* a power cut empties the flash files */
     }
     return later_is_lost ? LEVEL_QUORUM : lost != 0 ? LEVEL_ALL : LEVEL_ONE;

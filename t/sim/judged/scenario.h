@@ -118,7 +118,8 @@ struct episode {
     unsigned replicas; /* the fewest that keys may have during the failure */
     usec_t began, ended;
     usec_t second;          /* of an outage: when the second node went down */
-    usec_t kept_until;      /* ... when the last one exited that returns; 0: all at once */
+    usec_t kept_until;      /* ... when the last one exited that keeps its files, */
+    usec_t stopped_at;      /* ... and the very last one; 0: they went down at once */
     usec_t alone;           /* ... from when on some ran without others that return, */
     usec_t together;        /* ... and when the last of those started */
     enum level loses_below; /* keys of lower levels may have lost their last copy, */
