@@ -6,9 +6,11 @@
 #define GATHER_WAIT 3  /* for the nodes of the last run */
 #define MERGE_WAIT  1  /* for their rings */
 #define NEWS_WAIT   2  /* gossip may lag behind the ring */
+#define TURN_WAIT   1  /* after that, for a node that is to serve first */
 #define CIRCLE_WAIT 10 /* then the nodes that still hide are waiting for each other */
 
-static_assert(GATHER_WAIT + MERGE_WAIT + NEWS_WAIT < START_SECONDS, "status names that time");
+static_assert(GATHER_WAIT + MERGE_WAIT + NEWS_WAIT + TURN_WAIT <= START_SECONDS,
+              "status names that time");
 
 static bool
 is_offering(const struct start_member *m)
@@ -272,8 +274,7 @@ after_entering(const struct start_question *q, struct start_answer *a)
     bool follows = q->member_precedes ||
                    (q->names_primary && is_within(a, q->unchanged, NEWS_WAIT * q->second));
     /* Each further node that starts may precede this one, or bring a later ring. */
-    bool has_seen_service = q->unserved < q->waited;
-    unsigned patience = has_seen_service ? NEWS_WAIT + q->member_precedes : START_SECONDS;
+    unsigned patience = NEWS_WAIT + (q->member_precedes ? TURN_WAIT : 0);
 
     if (follows && is_within(a, q->unserved, patience * q->second)) {
         return because(a, START_FOLLOWS, START_WAIT);

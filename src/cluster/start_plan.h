@@ -136,7 +136,7 @@ struct start_question {
     enum start_stage stage;
     usec_t second;   /* a second, or longer by the gossip profile */
     usec_t waited;   /* since its files were loaded */
-    usec_t unserved; /* since then, or since a node last served */
+    usec_t unserved; /* in the ring, while no node serves */
     usec_t in_stage;
     usec_t unchanged; /* since the last change of the ring */
     bool seeks;       /* the time for its seeds is not over */

@@ -190,8 +190,7 @@ answer_get(struct membership *c, usec_t now)
     enum write_level revealed = membership_start_take_worth(c, &a);
 
     if (revealed != WRITE_LEVEL_ONE) {
-        membership_anti_entropy_request(
-            c, revealed == WRITE_LEVEL_ALL ? REASON_REVEALED : REASON_OTHER_LACKS, now);
+        membership_anti_entropy_on_revealed(c, revealed, now);
     }
     return a;
 }
@@ -215,7 +214,7 @@ entered_step(struct membership *c, usec_t now)
     bool none_serves = c->self.phase == PHASE_SYNCING && !membership_others_serve(c);
 
     if (!none_serves) {
-        membership_start_on_service(c, now);
+        membership_start_needs_no_founder(c, now);
     }
     /* The end of the start has to reach the view too. */
     if (membership_start_is_open(c) || view_restored_has_doubts(&c->view->restored) ||
@@ -241,6 +240,7 @@ membership_enter_step(struct membership *c, usec_t now)
     if (c->self.phase != PHASE_JOINING) {
         return entered_step(c, now);
     }
+    membership_start_needs_no_founder(c, now);
     struct start_answer a = answer_get(c, now);
 
     if (a.action == START_TELL) {

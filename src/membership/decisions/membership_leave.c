@@ -146,16 +146,32 @@ entry_is_needed(struct membership *c, usec_t now)
             transfer_awaits(c, UNFINISHED_COPY, now));
 }
 
+/* True if the keys or the votes need a temporary stop to become a drain. */
+static bool
+stop_needs_drain(const struct membership *c, usec_t now)
+{
+    bool may_drain = c->life->stage == STOP_KEEPING && now < c->deadline->until &&
+                     membership_heirs_can_take_place(c);
+
+    return may_drain && (membership_heirs_lack_keys(c) || !membership_majority_remains(c) ||
+                         membership_ring_lacks_quorum(c, true));
+}
+
 /* Instead of a drain to two nodes, has the earlier stopped ones replaced. Returns true until they
  * have left the ring. */
 static bool
 earlier_nodes_give_way(struct membership *c, usec_t now)
 {
     const struct view *v = c->view;
+    bool may_replace = !v->orphans && !v->has_hider && !c->quorum->holds_ring &&
+                       SETTINGS_LIVE(c->settings->cluster.rereplicate_after) != 0;
 
-    if (c->life->stage != STOP_KEEPING || !entry_is_kept(c) || v->orphans || v->has_hider ||
-        c->quorum->holds_ring || !membership_stopped_self_is_third(c) ||
-        !membership_heirs_can_take_place(c) || !transfer_awaits(c, UNFINISHED_COPY, now)) {
+    if (c->life->stage != STOP_KEEPING || !entry_is_kept(c) || !may_replace ||
+        !membership_stopped_self_is_third(c)) {
+        return false;
+    }
+    c->leave->awaits_earlier |= stop_needs_drain(c, now);
+    if (!c->leave->awaits_earlier || !transfer_awaits(c, UNFINISHED_COPY, now)) {
         return false;
     }
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
@@ -175,11 +191,7 @@ entry_give_up(struct membership *c, usec_t now)
     if (!entry_is_kept(c) || !membership_others_serve(c)) {
         return false;
     }
-    bool may_drain = c->life->stage == STOP_KEEPING && now < c->deadline->until &&
-                     membership_heirs_can_take_place(c);
-
-    if (may_drain && (membership_heirs_lack_keys(c) || !membership_majority_remains(c) ||
-                      membership_ring_lacks_quorum(c, true))) {
+    if (stop_needs_drain(c, now)) {
         membership_life_on(c, LIFE_ON_DRAIN);
         MEMBERSHIP_NOTE(c, MEMBERSHIP_DRAINS);
     }

@@ -30,6 +30,7 @@
 struct membership_leave {
     bool offers_last;       /* it offers records that no other node may have */
     bool offers_dropped;    /* ... or those that a replica has missed */
+    bool awaits_earlier;    /* instead of a drain, it waits until stopped nodes are replaced */
     uint64_t orphaned_ring; /* the first id of a ring with keys that no owner served; 0: none */
     unsigned others;        /* nodes that had announced a stop at the last check */
     unsigned polls;         /* times the other nodes were polled since */

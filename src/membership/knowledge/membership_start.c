@@ -18,7 +18,7 @@
 void
 membership_start_begin(struct membership *c, usec_t now)
 {
-    c->start->began = c->start->served_at = now;
+    c->start->began = now;
     c->start->shows_one = c->start->is_judged = true;
 }
 
@@ -98,9 +98,9 @@ membership_start_on_action(struct membership *c, enum start_action action, usec_
 }
 
 void
-membership_start_on_service(struct membership *c, usec_t now)
+membership_start_needs_no_founder(struct membership *c, usec_t now)
 {
-    c->start->served_at = now;
+    c->start->unserved_since = now;
 }
 
 void
@@ -250,7 +250,7 @@ membership_start_question(const struct membership *c, usec_t now)
                                                 : START_GATHERING,
         .second = membership_scale_up(c, USEC_PER_SEC),
         .waited = now - s->began,
-        .unserved = now - s->served_at,
+        .unserved = now - s->unserved_since,
         .in_stage = now - s->told_at,
         .unchanged = now - c->ring->changed_at,
         .seeks = !is_alone && now < c->life->join_until,
@@ -352,7 +352,9 @@ membership_start_take_worth(struct membership *c, const struct start_answer *a)
     c->out.view_stale |= is_drafted != s->is_drafted;
     s->is_drafted = is_drafted;
     s->shows_one |= membership_may_serve(c) && !any_tier_is(s, WRITE_LEVEL_ONE, START_HIDDEN);
-    return revealed;
+    /* With two replicas, quorum keys may have the worth of level all: resync/restored.h. */
+    return revealed == WRITE_LEVEL_ALL && membership_replicas(c) < 3 ? WRITE_LEVEL_QUORUM
+                                                                     : revealed;
 }
 
 void

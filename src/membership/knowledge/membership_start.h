@@ -21,7 +21,7 @@ struct start_progress {
 struct membership_start {
     enum { FILES_NONE, FILES_MEMORY, FILES_DISCARDED, FILES_PLACE } files;
     usec_t began, told_at; /* told_at 0: it has not given its saved ring to the others */
-    usec_t served_at;      /* when it last knew of a node that serves, or began */
+    usec_t unserved_since; /* the last membership_start_needs_no_founder() */
     bool was_refused;      /* a node has rejected its keys */
     bool has_marked;       /* it has carried out START_MARK */
     bool has_resumed;
@@ -53,8 +53,8 @@ const struct member_info *membership_start_find_ring(const struct membership *c,
 
 /* Note that an action has been carried out. */
 void membership_start_on_action(struct membership *c, enum start_action action, usec_t now);
-/* This node or another one serves. */
-void membership_start_on_service(struct membership *c, usec_t now);
+/* A node serves, or this one has yet to enter the ring. */
+void membership_start_needs_no_founder(struct membership *c, usec_t now);
 /* A node has rejected this one's keys or certificate. */
 void membership_start_on_refusal(struct membership *c);
 void membership_start_on_majority(struct membership *c);

@@ -157,17 +157,22 @@ quorum_needs_places(const struct membership *c)
            n.placed > 2 && n.down > 0 && 2 * n.staying <= c->view->replicas;
 }
 
-/* True if a new machine has taken the place of that member in its site. */
+/* True if a new machine has taken the place of that member, so that its site has not shrunk. */
 static bool
 site_has_successor(const struct membership *c, const struct member_info *m)
 {
+    int surplus = 0; /* of its site */
+    bool has_new = false;
+
     for (const struct view_node *n = c->view->node; n < c->view->node + c->view->count; n++) {
-        if (n->in_ring && n->state < MEMBER_DEAD && n->info.first_run == n->info.nonce &&
-            is_fresh(c, n, m) && strcmp(n->info.zone, m->zone) == 0) {
-            return true;
+        bool is_there = strcmp(n->info.zone, m->zone) == 0;
+
+        if (n->in_ring && n->info.weight > 0) {
+            surplus += is_there ? 1 : -1;
+            has_new |= is_there && n->info.first_run == n->info.nonce && is_fresh(c, n, m);
         }
     }
-    return false;
+    return has_new && surplus >= 0;
 }
 
 /* True if several nodes are stopped, or one has been absent since all were. A node that has lost
@@ -258,7 +263,7 @@ membership_stopped_is_third(const struct membership *c, node_id id)
             last = o;
         }
     }
-    return two_go_on(c, n) && n.placed > 3 && last != NULL && last->info.id == id;
+    return two_go_on(c, n) && n.down > 1 && last != NULL && last->info.id == id;
 }
 
 bool

@@ -106,9 +106,6 @@ membership_anti_entropy_request(struct membership *c, enum membership_reason rea
     } else if (c->self.phase == PHASE_JOINING || c->self.weight == 0) {
         return;
     } else {
-        bool spares_quorum = reason == REASON_REVEALED && c->self.phase == PHASE_UP &&
-                             !membership_anti_entropy_may_lack_quorum_writes(c);
-
         if (c->self.phase != PHASE_SYNCING) {
             membership_anti_entropy_on_contact_lost(c, now);
             s->misses_some = true;
@@ -121,11 +118,20 @@ membership_anti_entropy_request(struct membership *c, enum membership_reason rea
         s->copied = s->caught_up = false;
         round_restart(c);
         s->has_repaired = only_fetches;
-        s->spares_quorum = spares_quorum;
         s->ring_missed = true;
     }
     c->out.view_stale = true;
     MEMBERSHIP_NOTE(c, MEMBERSHIP_COMPARES, .change = (int)reason);
+}
+
+void
+membership_anti_entropy_on_revealed(struct membership *c, enum write_level level, usec_t now)
+{
+    bool spares_quorum = level != WRITE_LEVEL_QUORUM && c->self.phase == PHASE_UP &&
+                         !membership_anti_entropy_may_lack_quorum_writes(c);
+
+    membership_anti_entropy_request(c, REASON_OTHER_LACKS, now);
+    c->anti_entropy->spares_quorum = spares_quorum;
 }
 
 void

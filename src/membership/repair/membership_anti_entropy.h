@@ -55,6 +55,8 @@ void membership_anti_entropy_on_contact_lost(struct membership *c, usec_t now);
 /* Makes the nodes that the reason names compare their replicas with the primaries; reports that. */
 void membership_anti_entropy_request(struct membership *c, enum membership_reason reason,
                                      usec_t now);
+/* It offers the records up to that level that it has hidden so far. */
+void membership_anti_entropy_on_revealed(struct membership *c, enum write_level level, usec_t now);
 /* Its own entry has begun a resync; has begun the barrier after that; marks it as demoted. */
 void membership_anti_entropy_on_resync(struct membership *c, usec_t now);
 void membership_anti_entropy_on_catch_up(struct membership *c);
