@@ -158,7 +158,8 @@ stop_needs_drain(const struct membership *c, usec_t now)
 }
 
 /* Instead of a drain to two nodes, has the earlier stopped ones replaced. Returns true until they
- * have left the ring. */
+ * have left the ring. Without room for a drain, it only waits until they have lost their votes, if
+ * the two would otherwise be no majority. */
 static bool
 earlier_nodes_give_way(struct membership *c, usec_t now)
 {
@@ -171,7 +172,10 @@ earlier_nodes_give_way(struct membership *c, usec_t now)
         return false;
     }
     c->leave->awaits_earlier |= stop_needs_drain(c, now);
-    if (!c->leave->awaits_earlier || !transfer_awaits(c, UNFINISHED_COPY, now)) {
+    bool needs_votes = !membership_majority_remains(c) && c->majority->state == MAJORITY_YES &&
+                       membership_stopped_locks_have_room(c);
+
+    if (!(c->leave->awaits_earlier || needs_votes) || !transfer_awaits(c, UNFINISHED_COPY, now)) {
         return false;
     }
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {

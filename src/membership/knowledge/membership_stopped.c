@@ -32,6 +32,20 @@ growth_of(const struct membership *c, const struct view *v)
     return room > 0 ? all / room : HUGE_VAL;
 }
 
+/* The same, if fewer nodes than replicas go on: none of them gets more than one copy of a key. */
+static double
+capped_growth_of(const struct membership *c, const struct view *v, unsigned going_on)
+{
+    unsigned placed = 0;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        placed += n->in_ring && n->info.weight > 0;
+    }
+    double growth = growth_of(c, v), copies = placed < v->replicas ? placed : v->replicas;
+
+    return going_on > 0 && going_on < copies ? growth * going_on / copies : growth;
+}
+
 /* The same if they get only the keys without a serving owner. */
 static double
 orphans_growth_of(const struct view *v)
@@ -281,6 +295,12 @@ membership_stopped_self_is_third(const struct membership *c)
     return two_go_on(c, n) && follows_stop && n.placed == n.down + n.staying + 1;
 }
 
+bool
+membership_stopped_locks_have_room(const struct membership *c)
+{
+    return keys_have_room(c, capped_growth_of(c, c->view, census_take(c).staying), false);
+}
+
 /* Returns when the other stops count as over, or INT64_MAX while the cluster starts. */
 static usec_t
 series_pauses_at(const struct membership *c)
@@ -307,8 +327,7 @@ series_pauses_at(const struct membership *c)
 static usec_t
 locks_prevail_at(const struct membership *c, bool without_self)
 {
-    return membership_ring_lacks_quorum(c, without_self) &&
-                   keys_have_room(c, growth_of(c, c->view), false)
+    return membership_ring_lacks_quorum(c, without_self) && membership_stopped_locks_have_room(c)
                ? series_pauses_at(c)
                : INT64_MAX;
 }

@@ -21,6 +21,8 @@ bool membership_stopped_most_go_on(const struct membership *c);
 bool membership_stopped_is_third(const struct membership *c, node_id id);
 /* The same for this node, which still serves, until the earlier ones have left the ring. */
 bool membership_stopped_self_is_third(const struct membership *c);
+/* True if the nodes that go on have room for all keys above level one. */
+bool membership_stopped_locks_have_room(const struct membership *c);
 /* Returns when such a node is replaced, or INT64_MAX. regular: the end of rereplicate_after. */
 usec_t membership_stopped_replaced_at(const struct membership *c, usec_t regular);
 /* True if quorum keys would be refused only until that replacement, and no other stop is recent. */

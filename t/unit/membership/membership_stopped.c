@@ -279,6 +279,38 @@ Test(membership_stopped, stop_that_leaves_too_few_nodes_for_a_quorum_keeps_its_p
     cr_expect(eq(int, quorum_status_of(world.node[1].view).keys, QUORUM_STATUS_SERVED));
 }
 
+Test(membership_stopped, four_nodes_that_stop_in_turn_resume_without_any_one_of_the_last_two)
+{
+    for (int lost = 2; lost < 4; lost++) {
+        cluster_with_disks(4, "3", "quorum", false);
+        replace_late();
+        stop_in_turn(0, 2, SEC);
+        cr_expect(places(3) == 3 && !refuses_locks(3));
+        stop_in_turn(2, 4, SEC);
+        start_with_all_seeds(0);
+        start_with_all_seeds(1);
+        start_with_all_seeds(5 - lost);
+        pass(10 * SEC);
+        cr_expect(eq(int, quorum_status_of(world.node[1].view).keys, QUORUM_STATUS_SERVED),
+                  "without node %d", lost);
+        teardown();
+        setup();
+    }
+}
+
+Test(membership_stopped, two_of_four_full_nodes_go_on_with_locks_if_the_lowest_id_has_stopped)
+{
+    cluster_with_disks(4, "3", "quorum", true);
+    replace_late();
+    stop_in_turn(0, 2, SEC);
+    pass(9 * SEC);
+    cr_expect(not(refuses_locks(3)));
+    start_with_all_seeds(4);
+    start_with_all_seeds(5);
+    pass(10 * SEC);
+    agree(4, 4);
+}
+
 Test(membership_stopped, stop_of_one_of_two_waits_for_a_joining_node_that_keeps_the_quorum)
 {
     struct membership_out out;
