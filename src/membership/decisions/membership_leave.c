@@ -159,7 +159,7 @@ stop_needs_drain(const struct membership *c, usec_t now)
 
 /* Instead of a drain to two nodes, has the earlier stopped ones replaced. Returns true until they
  * have left the ring. Without room for a drain, it only waits until they have lost their votes, if
- * the two would otherwise be no majority. */
+ * the two are half of the ring, and would lose the tie. */
 static bool
 earlier_nodes_give_way(struct membership *c, usec_t now)
 {
@@ -172,8 +172,9 @@ earlier_nodes_give_way(struct membership *c, usec_t now)
         return false;
     }
     c->leave->awaits_earlier |= stop_needs_drain(c, now);
-    bool needs_votes = !membership_majority_remains(c) && c->majority->state == MAJORITY_YES &&
-                       membership_stopped_locks_have_room(c);
+    bool loses_tie = ring_plan_size(c->ops) == 4 && !membership_majority_remains(c);
+    bool needs_votes =
+        loses_tie && c->majority->state == MAJORITY_YES && membership_stopped_locks_have_room(c);
 
     if (!(c->leave->awaits_earlier || needs_votes) || !transfer_awaits(c, UNFINISHED_COPY, now)) {
         return false;
