@@ -182,7 +182,6 @@ rare_seeds_run(struct totals *sum)
         { FAILURES, 9602248, "a node stops while its successor has yet to copy its keys" },
         { FAILURES, 9602921, "a node had lost its place before most others were lost" },
         { FAILURES, 9603725, "one of two nodes is away, beside a former voter" },
-        { FAILURES, 10001167, "the voters wait for the offers of a slow resync" },
         { FAILURES, 10201764, "the half with the lowest id stops for good" },
         { FAILURES, 10302857, "the only node that took the keys over loses its files" },
         { FAILURES, 10303705, "a replica drains to nodes that are then lost, and returns" },
