@@ -182,6 +182,7 @@ rare_seeds_run(struct totals *sum)
         { FAILURES, 9602248, "a node stops while its successor has yet to copy its keys" },
         { FAILURES, 9602921, "a node had lost its place before most others were lost" },
         { FAILURES, 9603725, "one of two nodes is away, beside a former voter" },
+        { FAILURES, 10001167, "the voters wait for the offers of a slow resync" },
         { FAILURES, 10201764, "the half with the lowest id stops for good" },
         { FAILURES, 10302857, "the only node that took the keys over loses its files" },
         { FAILURES, 10303705, "a replica drains to nodes that are then lost, and returns" },
@@ -203,6 +204,9 @@ rare_seeds_run(struct totals *sum)
         { FAILURE_STOP_LOST, 33000244, "a gateway asks a node of a minority for its ring" },
         { FAILURE_STOP_LOST, 33001002, "the second of four nodes stops, and the last one is lost" },
         { FAILURE_STOP_LOST, 33001005, "the same, but it steps down without a drain" },
+        { FAILURE_REBOOTS, 37001008, "two slow drains end while the last holder of a key is down" },
+        { FAILURE_REBOOTS, 37001016, "a slow drain ends while other nodes hide their records" },
+        { FAILURE_REBOOTS, 37001017, "the same, just as the last awaited node is back" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -102,8 +102,12 @@ replacement_time(const struct membership *c, node_id id, usec_t since, bool leav
     usec_t at = since + SETTINGS_LIVE(c->settings->cluster.rereplicate_after) + restart_time(c, id);
     const struct view_node *n = view_find_node(c->view, id);
 
-    /* A stopped node that is replaced counts as gone, and the records hidden for it are dropped. */
+    /* A stopped node that is replaced counts as gone, and the records hidden for it are dropped. So
+     * even urgent work leaves it the time to return. */
     if (c->view->has_hider && n && n->state == MEMBER_LEFT) {
+        if (c->swim_now < at && membership_stopped_stays(c, id, true)) {
+            return at;
+        }
         at = INT64_MAX;
     }
     if (!leaves_orphans && !c->view->orphans && membership_stopped_is_third(c, id)) {

@@ -193,12 +193,15 @@ earlier_nodes_give_way(struct membership *c, usec_t now)
 static bool
 entry_give_up(struct membership *c, usec_t now)
 {
-    if (!entry_is_kept(c) || !membership_others_serve(c)) {
+    const struct ring_entry *own = membership_self_entry(c);
+    bool drain_has_ended = c->life->stage == STOP_KEEPING && own && own->state == RING_LEAVING;
+
+    if (!(entry_is_kept(c) || drain_has_ended) || !membership_others_serve(c)) {
         return false;
     }
-    if (stop_needs_drain(c, now)) {
+    if (!drain_has_ended && stop_needs_drain(c, now)) {
         membership_life_on(c, LIFE_ON_DRAIN);
-        MEMBERSHIP_NOTE(c, MEMBERSHIP_DRAINS);
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_DRAINS, .on = true);
     }
     /* A temporary stop is a failover without the delay of failure detection. */
     membership_request_own(c, CHANGE_GIVE_UP,
@@ -296,6 +299,32 @@ drain_needs_replicas(const struct membership *c, const struct ring_entry *own)
            !membership_heirs_lack_keys(c);
 }
 
+static bool
+members_are_down(const struct view *v)
+{
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        if (n->in_ring && n->info.weight > 0 && n->state >= MEMBER_DEAD) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Ends a drain that must not take this node off the ring. If all members run, they soon have their
+ * verdicts, and it waits for that. Otherwise it keeps its place, as in a temporary stop. */
+static bool
+drain_yields(struct membership *c, usec_t now)
+{
+    if (!members_are_down(c->view) && transfer_may_go_on(c, now)) {
+        membership_wake_by(c, c->deadline->until);
+        return true;
+    }
+    membership_life_on(c, LIFE_ON_KEEP);
+    MEMBERSHIP_NOTE(c, MEMBERSHIP_DRAINS, .on = false);
+    c->out.view_stale = true;
+    return entry_give_up(c, now);
+}
+
 /*
  * Takes a draining node off the ring once its keys are copied. While others still drain, it only
  * stops serving and leaves its removal to the remaining nodes: the removal would make the draining
@@ -327,6 +356,10 @@ drain_goes_on(struct membership *c, usec_t now)
     if (own->state == RING_LEAVING && !is_copied && transfer_awaits(c, UNFINISHED_COPY, now)) {
         return true;
     }
+    if (own->state == RING_LEAVING && c->change->kind == CHANGE_NONE &&
+        membership_stopped_is_awaited(c)) {
+        return drain_yields(c, now);
+    }
     if (!is_copied && quorum_keys_need_entry(c)) {
         return false;
     }
@@ -346,7 +379,7 @@ entry_retires(struct membership *c, usec_t now)
 
     if (c->life->stage != STOP_KEEPING || !own || own->state != RING_SYNCING ||
         (membership_barrier_is_open(c) && c->is_routine) || !membership_heirs_can_take_place(c) ||
-        membership_majority_remains(c)) {
+        membership_majority_remains(c) || membership_stopped_is_awaited(c)) {
         return false;
     }
     membership_request_own(c, CHANGE_RETIRE, RING_REPLACED, now);

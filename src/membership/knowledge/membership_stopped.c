@@ -241,6 +241,13 @@ membership_stopped_stays(const struct membership *c, node_id id, bool has_orphan
 }
 
 bool
+membership_stopped_is_awaited(const struct membership *c)
+{
+    return c->view->replicas > 1 && (c->view->orphans || c->view->has_hider) &&
+           write_level_may_exceed_one(c->settings) && membership_stopped_stays(c, c->self.id, true);
+}
+
+bool
 membership_stopped_most_go_on(const struct membership *c)
 {
     struct census n = census_take(c);

@@ -12,6 +12,9 @@
 /* True if that node, which may be this one, stops or has stopped and must keep its place for now.
  * has_orphans: some keys may be only on nodes that do not serve. */
 bool membership_stopped_stays(const struct membership *c, node_id id, bool has_orphans);
+/* True if this node will return, and other nodes may have the only copies of keys in their files.
+ * They would drop those if this node left the ring, because it has served after them. */
+bool membership_stopped_is_awaited(const struct membership *c);
 /* True if most nodes of the ring serve, and have announced no stop. Half of them count if
  * the others stop at once, or are older machines that they replace. Half of them, and most in a
  * series of stops, also need room for the keys above level one. */

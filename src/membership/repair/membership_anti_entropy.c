@@ -433,8 +433,11 @@ view_request(struct membership *c, const struct view *v, usec_t now, bool *ret_u
     const struct membership_anti_entropy *s = c->anti_entropy;
     const struct view *before = c->view;
     enum view_under_replicated uncopied = VIEW_UNCOPIED_NONE;
-    bool skipped_is_back = orphans_track(c, v);
-    bool primary_went = false, failed = false, is_unread = false;
+    bool holder_is_back = orphans_track(c, v);
+    /* If all keys had a primary, that node has offered its records in its resync. Another round
+     * would keep it from serving its quorum keys. */
+    bool skipped_is_back = holder_is_back && before->orphans, is_unread = holder_is_back;
+    bool primary_went = false, failed = false;
 
     for (uint16_t i = 0; i < before->count; i++) {
         uint16_t at = view_find(v, before->node[i].info.id);

@@ -64,7 +64,8 @@ host_take_note(struct host *h, const struct membership_event *n)
         sim_trace(h->world, "node %u: waits for members that have a ring", h->index);
         break;
     case MEMBERSHIP_DRAINS:
-        sim_trace(h->world, "node %u: its stop becomes a drain", h->index);
+        sim_trace(h->world, "node %u: its %s", h->index,
+                  n->on ? "stop becomes a drain" : "drain becomes a stop");
         break;
     case MEMBERSHIP_UNFINISHED:
         sim_trace(h->world, "node %u: its stop gives up step %d", h->index, n->change);
