@@ -61,7 +61,7 @@ enum membership_event_kind {
     MEMBERSHIP_LOST_WRITES,       /* such a node is gone, or has lost its files */
     MEMBERSHIP_DISCARDS,          /* it gives up the records of its memory file: the ring lacks its
                                      last run (on), or no other node serves (!on) */
-    MEMBERSHIP_DRAINS,            /* this node's stop becomes a drain: too many others are away */
+    MEMBERSHIP_DRAINS,            /* on: this node's stop becomes a drain; off: the reverse */
     MEMBERSHIP_SLOW,              /* of member info; change: enum membership_slow_change */
     MEMBERSHIP_COMPARES,          /* a comparison begins; change: enum membership_reason */
     MEMBERSHIP_UNFINISHED,        /* its stop gives up a step; change: enum membership_unfinished */

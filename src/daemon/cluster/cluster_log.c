@@ -517,11 +517,13 @@ cluster_log_event(const struct membership *c, const struct membership_event *n, 
         restart_log(n);
         return;
     case MEMBERSHIP_DRAINS:
-        log_line(LOG_LEVEL_NOTICE, "cluster: %s",
-                 n->on ? "too few nodes would remain for some keys; this node drains and leaves "
-                         "the ring"
-                       : "other nodes need this node to confirm their files; it ends its drain "
-                         "and stays in the ring");
+        if (n->on) {
+            log_line(LOG_LEVEL_NOTICE, "cluster: too few nodes would remain for some keys; this "
+                     "node drains and leaves the ring");
+        } else {
+            log_line(LOG_LEVEL_NOTICE, "cluster: other nodes wait for this node to confirm their "
+                     "files; this node ends its drain and stays in the ring");
+        }
         return;
     case MEMBERSHIP_SLOW:
         slow_log(n);

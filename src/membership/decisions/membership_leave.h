@@ -15,6 +15,9 @@
  * two nodes that stop at once, one then knows of the other. A node without a data directory waits
  * only for the answers.
  *
+ * Such a drain may end as a temporary stop after all. Nodes that stopped meanwhile await this one,
+ * and would drop their records if it had left the ring.
+ *
  * The last signals of a cluster shutdown can come after that decision. A node therefore ends every
  * wait for a transfer once all other nodes have announced their stop.
  *
