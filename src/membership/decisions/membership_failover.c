@@ -96,7 +96,8 @@ newcomers_without_place(const struct membership *c)
 
 /* Returns when the keys of a node that has been deposed get other owners. */
 static usec_t
-replacement_time(const struct membership *c, node_id id, usec_t since, bool leaves_orphans)
+replacement_time(const struct membership *c, node_id id, usec_t since, bool leaves_orphans,
+                 usec_t now)
 {
     assert(since != INT64_MAX); /* it is known to be gone */
     usec_t at = since + SETTINGS_LIVE(c->settings->cluster.rereplicate_after) + restart_time(c, id);
@@ -105,7 +106,7 @@ replacement_time(const struct membership *c, node_id id, usec_t since, bool leav
     /* A stopped node that is replaced counts as gone, and the records hidden for it are dropped. So
      * even urgent work leaves it the time to return. */
     if (c->view->has_hider && n && n->state == MEMBER_LEFT) {
-        if (c->swim_now < at && membership_stopped_stays(c, id, true)) {
+        if (now < at && membership_stopped_stays(c, id, true)) {
             return at;
         }
         at = INT64_MAX;
@@ -161,7 +162,7 @@ depose_step(struct membership *c, usec_t now)
             membership_request_removal(c, op->node, op->stamp + MEMBERSHIP_VERDICT_STEP, now);
         } else if (op->state == RING_REPLACED || after == 0) {
             continue;
-        } else if (membership_is_due(c, replacement_time(c, op->node, since, leaves_orphans),
+        } else if (membership_is_due(c, replacement_time(c, op->node, since, leaves_orphans, now),
                                      now)) {
             membership_request_verdict(c, op, RING_REPLACED, now);
         } else if (has_newcomer && op->weight > 0) {

@@ -299,30 +299,24 @@ drain_needs_replicas(const struct membership *c, const struct ring_entry *own)
            !membership_heirs_lack_keys(c);
 }
 
-static bool
-members_are_down(const struct view *v)
-{
-    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        if (n->in_ring && n->info.weight > 0 && n->state >= MEMBER_DEAD) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Ends a drain that must not take this node off the ring. If all members run, they soon have their
- * verdicts, and it waits for that. Otherwise it keeps its place, as in a temporary stop. */
+/* Keeps this node in the ring while it is awaited: it waits for running nodes, and otherwise ends
+ * its drain as a temporary stop. Returns false if it may leave the ring. */
 static bool
 drain_yields(struct membership *c, usec_t now)
 {
-    if (!members_are_down(c->view) && transfer_may_go_on(c, now)) {
-        membership_wake_by(c, c->deadline->until);
-        return true;
+    enum stopped_awaited awaited = membership_stopped_awaited(c);
+
+    if (awaited == AWAITED_BY_NONE) {
+        return false;
     }
-    membership_life_on(c, LIFE_ON_KEEP);
-    MEMBERSHIP_NOTE(c, MEMBERSHIP_DRAINS, .on = false);
-    c->out.view_stale = true;
-    return entry_give_up(c, now);
+    if (awaited == AWAITED_WITH_ABSENT || !transfer_may_go_on(c, now)) {
+        membership_life_on(c, LIFE_ON_KEEP);
+        MEMBERSHIP_NOTE(c, MEMBERSHIP_DRAINS, .on = false);
+        c->out.view_stale = true;
+        (void)entry_give_up(c, now);
+    }
+    membership_wake_by(c, now + REPLY_WAIT);
+    return true;
 }
 
 /*
@@ -356,9 +350,8 @@ drain_goes_on(struct membership *c, usec_t now)
     if (own->state == RING_LEAVING && !is_copied && transfer_awaits(c, UNFINISHED_COPY, now)) {
         return true;
     }
-    if (own->state == RING_LEAVING && c->change->kind == CHANGE_NONE &&
-        membership_stopped_is_awaited(c)) {
-        return drain_yields(c, now);
+    if (own->state == RING_LEAVING && c->change->kind == CHANGE_NONE && drain_yields(c, now)) {
+        return true;
     }
     if (!is_copied && quorum_keys_need_entry(c)) {
         return false;
@@ -379,7 +372,7 @@ entry_retires(struct membership *c, usec_t now)
 
     if (c->life->stage != STOP_KEEPING || !own || own->state != RING_SYNCING ||
         (membership_barrier_is_open(c) && c->is_routine) || !membership_heirs_can_take_place(c) ||
-        membership_majority_remains(c) || membership_stopped_is_awaited(c)) {
+        membership_majority_remains(c) || membership_stopped_awaited(c) != AWAITED_BY_NONE) {
         return false;
     }
     membership_request_own(c, CHANGE_RETIRE, RING_REPLACED, now);

@@ -240,11 +240,48 @@ membership_stopped_stays(const struct membership *c, node_id id, bool has_orphan
     return series_goes_on(c) && (is_fallback || quorum_needs_places(c) || !others_have_room(c));
 }
 
-bool
-membership_stopped_is_awaited(const struct membership *c)
+static bool
+node_serves(const struct membership *c, const struct view_node *n)
 {
-    return c->view->replicas > 1 && (c->view->orphans || c->view->has_hider) &&
-           write_level_may_exceed_one(c->settings) && membership_stopped_stays(c, c->self.id, true);
+    (void)c;
+    return n->serving;
+}
+
+static bool
+node_has_place(const struct membership *c, const struct view_node *n)
+{
+    (void)c;
+    return n->in_ring && n->place != RING_REPLACED;
+}
+
+/* True if a node hides records, and no member is lost. It might hide them for days otherwise. */
+static bool
+verdicts_are_near(const struct membership *c)
+{
+    for (const struct view_node *n = c->view->node; n < c->view->node + c->view->count; n++) {
+        if (n->state == MEMBER_DEAD && !n->is_superseded && !node_has_place(c, n)) {
+            return false;
+        }
+    }
+    return c->view->has_hider;
+}
+
+enum stopped_awaited
+membership_stopped_awaited(const struct membership *c)
+{
+    const struct view *v = c->view;
+
+    if (v->replicas < 2 || !write_level_may_exceed_one(c->settings) ||
+        !membership_stopped_stays(c, c->self.id, true) ||
+        !(verdicts_are_near(c) || membership_ring_strands(c, node_has_place, node_serves))) {
+        return AWAITED_BY_NONE;
+    }
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        if (n->state >= MEMBER_DEAD && n->info.weight > 0 && node_has_place(c, n)) {
+            return AWAITED_WITH_ABSENT;
+        }
+    }
+    return AWAITED_BY_RUNNING;
 }
 
 bool

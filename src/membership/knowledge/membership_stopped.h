@@ -9,12 +9,18 @@
 #pragma once
 #include "membership/shared/membership_state.h"
 
+enum stopped_awaited {
+    AWAITED_BY_NONE,
+    AWAITED_BY_RUNNING,  /* all members run, so they will soon have judged their records */
+    AWAITED_WITH_ABSENT, /* that takes until a member returns */
+};
+
 /* True if that node, which may be this one, stops or has stopped and must keep its place for now.
  * has_orphans: some keys may be only on nodes that do not serve. */
 bool membership_stopped_stays(const struct membership *c, node_id id, bool has_orphans);
-/* True if this node will return, and other nodes may have the only copies of keys in their files.
- * They would drop those if this node left the ring, because it has served after them. */
-bool membership_stopped_is_awaited(const struct membership *c);
+/* Tells whether this node will return, and other nodes may have the only copies of keys in their
+ * files. They would drop those if this node left the ring, because it has served after them. */
+enum stopped_awaited membership_stopped_awaited(const struct membership *c);
 /* True if most nodes of the ring serve, and have announced no stop. Half of them count if
  * the others stop at once, or are older machines that they replace. Half of them, and most in a
  * series of stops, also need room for the keys above level one. */

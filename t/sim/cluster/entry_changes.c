@@ -25,7 +25,7 @@ static const struct {
     { true, ANY, UP, "it has no keys, or no other node serves" },
     { true, ANY, NONE, "its drain ends" },
     { true, REPLACED | LEAVING, JOINING, "it returns, and cannot take its place back" },
-    { true, LEAVING, SYNCING, "it returns, and may have the last copies of quorum keys" },
+    { true, LEAVING, SYNCING, "it returns with quorum keys, or other nodes await its return" },
     { true, LEAVING | SYNCING, REPLACED, "it stops beside other nodes, or its device has failed" },
     { false, LEAVING, SYNCING, "it has died during its drain" },
     { false, UP | LEAVING | JOINING, REPLACED, "keys would lack an owner, or it is forgotten" },

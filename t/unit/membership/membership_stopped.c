@@ -415,6 +415,64 @@ Test(membership_stopped, site_that_stops_beside_a_witness_leaves_the_quorum_keys
     cr_expect(eq(int, quorum_status_of(world.node[0].view).keys, QUORUM_STATUS_SERVED));
 }
 
+static void
+set_hides(int i, bool on)
+{
+    struct membership *c = world.node[i].control;
+
+    c->self.ring_ops = on ? c->self.ring_ops | CLUSTER_HIDES : c->self.ring_ops & ~CLUSTER_HIDES;
+    c->out.tell_ready = true;
+}
+
+/* Begins a stop that has to become a drain, while node 0 hides records. */
+static void
+drain_beside_hider(int leaving)
+{
+    struct membership_out out;
+
+    set_hides(0, true);
+    pass(SEC);
+    membership_leave(world.node[leaving].control, false, world.now, &out);
+    obey(leaving, &out);
+    pass(5 * SEC);
+    cr_assert(not(zero(uint, world.node[leaving].noted[MEMBERSHIP_DRAINS])));
+}
+
+Test(membership_stopped, stop_that_drains_leaves_the_ring_only_once_no_running_node_hides)
+{
+    cluster_with_disks(5, "2", "quorum", false);
+    replace_late();
+    drain_beside_hider(4);
+    cr_assert(not(membership_has_left(world.node[4].control)));
+    cr_assert(eq(uint, places(0), 5));
+    set_hides(0, false);
+    pass(3 * SEC);
+    cr_expect(membership_has_left(world.node[4].control));
+    cr_expect(eq(uint, places(0), 4));
+}
+
+Test(membership_stopped, stop_that_drains_keeps_its_place_beside_a_hider_and_a_stopped_node)
+{
+    cluster_with_disks(6, "3", "quorum", false);
+    replace_late();
+    stop_in_turn(3, 4, 10 * SEC);
+    drain_beside_hider(4);
+    cr_assert(membership_has_left(world.node[4].control));
+    cr_expect(eq(int, view_find_node(world.node[0].view, id_of(4))->place, RING_SYNCING));
+    cr_expect(eq(uint, places(0), 6), "nor is the stopped node replaced");
+}
+
+Test(membership_stopped, stop_that_drains_does_not_wait_for_a_hider_beside_a_lost_node)
+{
+    cluster_with_disks(5, "2", "quorum", false);
+    replace_late();
+    stop(3);
+    pass(10 * SEC);
+    drain_beside_hider(4);
+    cr_expect(membership_has_left(world.node[4].control));
+    cr_expect(eq(uint, places(0), 3));
+}
+
 /* Node 2 never sees both owners of a key serve. Returns its orphaned groups at its takeover. */
 static unsigned
 orphans_after_copy(bool source_hides)
@@ -425,8 +483,7 @@ orphans_after_copy(bool source_hides)
     stop(1);
     pass(10 * SEC);
     if (source_hides) {
-        world.node[0].control->self.ring_ops |= CLUSTER_HIDES;
-        world.node[0].control->out.tell_ready = true;
+        set_hides(0, true);
     }
     world.node[2].copies_late = true;
     start_with_all_seeds(2);
