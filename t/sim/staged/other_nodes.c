@@ -98,6 +98,23 @@ new_replica_copies_from_owner_that_returns_before_ring_change(struct stage *s)
     stage_expect_copies(s, key, "kept");
 }
 
+/* With one replica, a node that is cut off keeps its entry, and needs no resync. */
+static void
+only_owner_that_was_cut_off_learns_of_a_flush(struct stage *s)
+{
+    stage_start(s, 3, "replicas=1");
+    const char *key = stage_key(s, 0, "", "1");
+
+    stage_write(s, 0, key, "old");
+    stage_isolate(s, 1, true);
+    STAGE_UNTIL(s, stage_primary(s, 0, key) != 1 && stage_primary(s, 2, key) != 1);
+    (void)stage_reply(s, stage_send(s, 0, "flush_all"));
+    stage_isolate(s, 1, false);
+    STAGE_UNTIL(s, stage_primary(s, 0, key) == 1);
+    stage_await_sync(s);
+    stage_expect(s, 0, key, NULL);
+}
+
 /* A returning node takes its keys back, and the link fails under the last write of its stand-in.
  * The node stops waiting for that write, and refuses it when it arrives. */
 static void
@@ -125,7 +142,8 @@ const struct scenario other_node_scenarios[] = {
     { RULE_PRIMARY_FAILED, successor_of_crashed_primary_gets_its_last_write },
     { RULE_STOP_FAILED, successor_of_node_killed_in_its_stop_gets_its_last_write },
     { RULE_PRIMARY_UNREAD, new_replica_copies_from_owner_that_returns_before_ring_change },
-    { RULE_SKIPPED_IS_BACK, new_replica_copies_from_owner_that_returns_after_ring_change },
+    { RULE_PRIMARY_UNREAD, new_replica_copies_from_owner_that_returns_after_ring_change },
+    { RULE_SKIPPED_IS_BACK, only_owner_that_was_cut_off_learns_of_a_flush },
     { RULE_BARRIER_TIMEOUT, write_that_outlasts_the_barrier_reaches_new_primary },
     { 0 },
 };
