@@ -130,15 +130,16 @@ def tenant_keeps_nothing_from_an_isolated_node_without_pools():
 
 
 def node_without_pools_founds_no_cluster_without_them():
-    """The node with the lowest id founds the cluster, so each of two ids gets its turn."""
+    """The node with the lowest id founds the cluster, so each of two ids gets its turn. The node
+    without pools starts last: it would go on alone if the other were slow to start."""
     with tenants.files(SHOP) as f:
         f.users.write_text(USERS)
         for first, second in "ab", "ba":
             ports = free_ports(2)
             options = "--operators=root", "--join=" + ",".join(f"127.0.0.1:{p}" for p in ports)
-            with (lost(f, *options, f"--cluster-port={ports[0]}", f"--node-id={first}") as bare,
-                  lost(f, *options, f"--cluster-port={ports[1]}", f"--node-id={second}",
-                       f"--pools-file={f.pools}") as other):
+            with (lost(f, *options, f"--cluster-port={ports[1]}", f"--node-id={second}",
+                       f"--pools-file={f.pools}") as other,
+                  lost(f, *options, f"--cluster-port={ports[0]}", f"--node-id={first}") as bare):
                 for node in bare, other:
                     tap.ok(poll(lambda n=node: ("w", b"shop:k") in rights(n, "shop")),
                            "the tenant is served")
