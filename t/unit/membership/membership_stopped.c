@@ -462,6 +462,22 @@ Test(membership_stopped, stop_that_drains_keeps_its_place_beside_a_hider_and_a_s
     cr_expect(eq(uint, places(0), 6), "nor is the stopped node replaced");
 }
 
+Test(membership_stopped, drain_does_not_get_a_stopped_node_replaced_while_a_node_hides)
+{
+    struct membership_out out;
+
+    cluster_with_disks(6, "3", "all", false);
+    replace_late();
+    world.node[1].copies_late = true;
+    membership_leave(world.node[4].control, true, world.now, &out);
+    obey(4, &out);
+    set_hides(0, true);
+    pass(SEC);
+    stop_in_turn(3, 4, SEC);
+    cr_assert(not(membership_has_left(world.node[4].control)));
+    cr_expect(eq(int, view_find_node(world.node[0].view, id_of(3))->place, RING_SYNCING));
+}
+
 Test(membership_stopped, stop_that_drains_does_not_wait_for_a_hider_beside_a_lost_node)
 {
     cluster_with_disks(5, "2", "quorum", false);
