@@ -94,6 +94,17 @@ newcomers_without_place(const struct membership *c)
     return balance;
 }
 
+/* Gossip knows of a stop a step before the view does, and forgets the node sooner. */
+static bool
+node_has_stopped(const struct membership *c, node_id id)
+{
+    const struct view_node *n = view_find_node(c->view, id);
+    struct swim_member m;
+
+    return (n && n->state == MEMBER_LEFT) ||
+           (swim_member_find(c->swim, id, &m) && m.state == MEMBER_LEFT);
+}
+
 /* Returns when the keys of a node that has been deposed get other owners. */
 static usec_t
 replacement_time(const struct membership *c, node_id id, usec_t since, bool leaves_orphans,
@@ -101,11 +112,10 @@ replacement_time(const struct membership *c, node_id id, usec_t since, bool leav
 {
     assert(since != INT64_MAX); /* it is known to be gone */
     usec_t at = since + SETTINGS_LIVE(c->settings->cluster.rereplicate_after) + restart_time(c, id);
-    struct swim_member m; /* the view may not show its stop yet */
 
     /* A stopped node that is replaced counts as gone, and the records hidden for it are dropped. So
      * even urgent work leaves it the time to return. */
-    if (c->view->has_hider && swim_member_find(c->swim, id, &m) && m.state == MEMBER_LEFT) {
+    if (c->view->has_hider && node_has_stopped(c, id)) {
         if (now < at && membership_stopped_stays(c, id, true)) {
             return at;
         }

@@ -8,8 +8,9 @@
 #include <assert.h>
 
 /* For the profile "lan"; see membership_scale(). */
-#define SILENCE (3 * USEC_PER_SEC)  /* without packets: this node is cut off */
-#define NOTICED (30 * USEC_PER_SEC) /* missed updates are detected within this time */
+#define SILENCE  (3 * USEC_PER_SEC)  /* without packets: this node is cut off */
+#define NOTICED  (30 * USEC_PER_SEC) /* missed updates are detected within this time */
+#define TAKEOVER (USEC_PER_SEC / 2)  /* after a ring change, its barrier is normally over */
 
 /* -- start and contact ------------------------------------------------------------------------- */
 
@@ -286,6 +287,11 @@ membership_anti_entropy_step(struct membership *c, bool is_degraded, usec_t now)
     if (s->owes_request) {
         old_nodes_ask(c);
     }
+    if (s->owes_round &&
+        membership_is_due(c, c->ring->changed_at + membership_scale(c, TAKEOVER), now)) {
+        s->owes_round = false;
+        membership_anti_entropy_request(c, REASON_SKIPPED_IS_BACK, now);
+    }
     if (c->self.phase < PHASE_UP) {
         s->was_away = true;
     } else if (s->was_away && view_is_serving(c->view) && !view_has_past(c->view) &&
@@ -430,15 +436,16 @@ resync_falls_short(const struct membership *c, const struct view *v)
 static bool
 view_request(struct membership *c, const struct view *v, usec_t now, bool *ret_uncopied)
 {
-    const struct membership_anti_entropy *s = c->anti_entropy;
+    struct membership_anti_entropy *s = c->anti_entropy;
     const struct view *before = c->view;
     enum view_under_replicated uncopied = VIEW_UNCOPIED_NONE;
     bool holder_is_back = orphans_track(c, v);
-    /* If all keys had a primary, that node has offered its records in its resync. Another round
-     * would keep it from serving its quorum keys. */
-    bool skipped_is_back = holder_is_back && before->orphans, is_unread = holder_is_back;
+    /* If all nodes compared during its takeover, that node would refuse its quorum keys. */
+    bool is_unread = holder_is_back && !before->orphans && before->quorum.is_used;
+    bool skipped_is_back = holder_is_back && !is_unread;
     bool primary_went = false, failed = false;
 
+    s->owes_round |= is_unread;
     for (uint16_t i = 0; i < before->count; i++) {
         uint16_t at = view_find(v, before->node[i].info.id);
         bool serving = at != VIEW_NO_NODE && v->node[at].serving;

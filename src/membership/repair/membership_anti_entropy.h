@@ -24,6 +24,7 @@ struct membership_anti_entropy {
     bool has_repaired;      /* struct view */
     bool caught_up;         /* the barrier after the resync has begun; it drains writes in flight */
     bool owns_orphans;      /* only a resyncing node may have some of its keys */
+    bool owes_round;        /* that node has begun to serve, and all nodes have yet to compare */
     /* A takeover before the keys at level one are compared. */
     usec_t has_priority_at; /* when its resync first had the other keys; 0: not yet */
     enum {

@@ -142,7 +142,7 @@ const struct scenario other_node_scenarios[] = {
     { RULE_PRIMARY_FAILED, successor_of_crashed_primary_gets_its_last_write },
     { RULE_STOP_FAILED, successor_of_node_killed_in_its_stop_gets_its_last_write },
     { RULE_PRIMARY_UNREAD, new_replica_copies_from_owner_that_returns_before_ring_change },
-    { RULE_PRIMARY_UNREAD, new_replica_copies_from_owner_that_returns_after_ring_change },
+    { RULE_SKIPPED_IS_BACK, new_replica_copies_from_owner_that_returns_after_ring_change },
     { RULE_SKIPPED_IS_BACK, only_owner_that_was_cut_off_learns_of_a_flush },
     { RULE_BARRIER_TIMEOUT, write_that_outlasts_the_barrier_reaches_new_primary },
     { 0 },
