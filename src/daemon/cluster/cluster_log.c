@@ -420,6 +420,18 @@ restart_log(const struct membership_event *n)
 }
 
 static void
+drain_log(const struct membership_event *n)
+{
+    if (n->on) {
+        log_line(LOG_LEVEL_NOTICE, "cluster: too few nodes would remain for some keys; this node "
+                 "drains and leaves the ring");
+    } else {
+        log_line(LOG_LEVEL_NOTICE, "cluster: other nodes wait for this node to confirm their "
+                 "files; this node ends its drain and stays in the ring");
+    }
+}
+
+static void
 slow_log(const struct membership_event *n)
 {
     char name[NAME_MAX_BYTES];
@@ -517,13 +529,7 @@ cluster_log_event(const struct membership *c, const struct membership_event *n, 
         restart_log(n);
         return;
     case MEMBERSHIP_DRAINS:
-        if (n->on) {
-            log_line(LOG_LEVEL_NOTICE, "cluster: too few nodes would remain for some keys; this "
-                     "node drains and leaves the ring");
-        } else {
-            log_line(LOG_LEVEL_NOTICE, "cluster: other nodes wait for this node to confirm their "
-                     "files; this node ends its drain and stays in the ring");
-        }
+        drain_log(n);
         return;
     case MEMBERSHIP_SLOW:
         slow_log(n);
