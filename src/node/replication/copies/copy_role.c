@@ -97,15 +97,15 @@ copy_role_is_hot(const struct node *n, const struct store_record *r, uint64_t ha
                                 key_heat_of(n->heat, hash, r->size) >= 1);
 }
 
-/* True for a new record that has changed since that time, until this node has compared. Files do
- * not tell which copies were spare, so no record of an earlier run counts. */
+/* True for a record that has changed since that time, until this node has compared. Files do not
+ * tell which copies were spare, so no record of an earlier run counts. */
 static bool
 awaits_comparison(const struct node *n, const struct view *v, const struct store_record *r,
                   usec_t time)
 {
     usec_t start = store_start_time(n->store);
 
-    return r->is_new && copy_role_is_unsettled(v) &&
+    return copy_role_is_unsettled(v) &&
            touch_latest(r->version, r->touches) >=
                store_time_of(store_version_at(n->store, time > start ? time : start));
 }
@@ -113,7 +113,11 @@ awaits_comparison(const struct node *n, const struct view *v, const struct store
 bool
 copy_role_may_be_sole(const struct node *n, const struct view *v, const struct store_record *r)
 {
-    return awaits_comparison(n, v, r, missed_writes_began(n, v->degraded_at));
+    /* After a split, a spare copy can reach the primary before the record that it is a copy of.
+     * Spare copies are evicted first, so that record is probably new. */
+    bool is_new = r->is_new || (r->standing == STORE_SPARE && v->was_away);
+
+    return is_new && awaits_comparison(n, v, r, missed_writes_began(n, v->degraded_at));
 }
 
 enum copy_review
@@ -139,7 +143,7 @@ copy_role_review(const struct node *n, const struct view *v, struct store_ctx *c
         return COPY_REVIEW_KEPT;
     }
     /* Also one from before the absence: a full replica has declined its copy. */
-    if (awaits_comparison(n, v, r, 0)) {
+    if (r->is_new && awaits_comparison(n, v, r, 0)) {
         return COPY_REVIEW_POSTPONED;
     }
     store_set_standing(ctx, hash, UINT64_MAX, STORE_SPARE, 0);

@@ -170,12 +170,12 @@ frame_add(struct link *l, const struct store_record *record, bool with_value)
 {
     const struct worker *w = l->peers->worker;
     struct record r = record_convert_to_wire(w->node->store, record);
-    bool is_wanted = r.touches != 0 || worker_level_of(w, r.key) != WRITE_LEVEL_ONE ||
-                     copy_role_may_be_sole(w->node, w->view, record);
+    bool keeps_age = r.touches != 0 || worker_level_of(w, r.key) != WRITE_LEVEL_ONE;
 
     /* The primary ranks other offers as old. At level one, the keys that were new before this
      * node's absence would displace the hot ones. */
-    r.is_new = is_wanted && record->is_new && peers_node_can(l, CAN_AGES);
+    r.is_new = ((keeps_age && record->is_new) || copy_role_may_be_sole(w->node, w->view, record)) &&
+               peers_node_can(l, CAN_AGES);
     if (!with_value && r.value.len > 0) {
         r.value.ptr = NULL;
         r.known = true;

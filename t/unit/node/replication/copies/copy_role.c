@@ -148,9 +148,9 @@ Test(copy_role, postponed_record_becomes_spare_after_the_resync)
     cr_expect_eq(record_on(REPLICA).standing, STORE_SPARE);
 }
 
-Test(copy_role, write_of_a_split_is_new_at_its_primary)
+static void
+replica_hands_off(void)
 {
-    put(REPLICA, SPLIT + 50, 0);
     m.copies = 7;
     replica_returns(SPLIT);
     (void)store_mark_unverified(m.node[REPLICA].worker->ctx, key, store_hash(key), UINT64_MAX);
@@ -158,5 +158,24 @@ Test(copy_role, write_of_a_split_is_new_at_its_primary)
     for (unsigned i = 0; i < 200; i++) {
         mesh_wait(&m, 5 * USEC_PER_MSEC);
     }
+}
+
+Test(copy_role, write_of_a_split_is_new_at_its_primary)
+{
+    put(REPLICA, SPLIT + 50, 0);
+    replica_hands_off();
     cr_expect(record_on(PRIMARY).is_new);
+}
+
+Test(copy_role, spare_copy_is_new_at_its_primary_only_if_it_is_of_the_split)
+{
+    for (int written = SPLIT - 50; written <= SPLIT + 50; written += 100) {
+        end();
+        begin();
+        put(REPLICA, written, 0);
+        store_set_standing(m.node[REPLICA].worker->ctx, store_hash(key), UINT64_MAX, STORE_SPARE,
+                           0);
+        replica_hands_off();
+        cr_expect_eq(record_on(PRIMARY).is_new, written > SPLIT, "written at %d", written);
+    }
 }
