@@ -287,6 +287,17 @@ record_is_given_up(const struct request *offer, const struct record *r)
            !view_holds(offer->peers->worker->view, r->key, store_hash(r->key));
 }
 
+/* True until the main walk of a round with a repair. Invariant: no value is handed off before that.
+ * The repair would find it missing, and a false doubt would then delete it on its new owners. */
+static bool
+repair_may_follow(const struct peers *p)
+{
+    const struct view *v = p->worker->view;
+
+    return v->copies != 0 && v->lag != VIEW_LAG_NONE &&
+           (p->offers->stage == HANDOFF_EARLY || p->offers->state == HANDOFF_IDLE);
+}
+
 /* A replica remembers the tombstone that it drops, because an older write may be in transit. */
 static void
 offered_drop(struct worker *w, const struct store_record *r)
@@ -316,7 +327,9 @@ verdicts_obey(struct request *offer, const char *verdict)
 
         if (verdict[i] == PEER_OFFER_DROP ||
             (verdict[i] == PEER_OFFER_KEEP && record_is_given_up(offer, &r))) {
-            offered_drop(w, &offered);
+            if (r.tombstone || !repair_may_follow(offer->peers)) {
+                offered_drop(w, &offered);
+            }
         } else if (verdict[i] == PEER_OFFER_GONE) {
             (void)record_drop(w, &offered, STORE_DROP_ENDED);
         } else if (verdict[i] == PEER_OFFER_VERIFY) {

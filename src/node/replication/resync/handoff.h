@@ -9,6 +9,7 @@
  * records that ownership.h has listed, so after a join it seldom has to read the store.
  *
  * Before a repair (repair.h), an early walk offers the records that other nodes may have missed.
+ * Their values stay here until the main walk.
  *
  * At level one, a copy may outlive the key on its primary. At the other levels it must not. So
  * after a change of the levels, a last walk drops the copies that the primary lacks.

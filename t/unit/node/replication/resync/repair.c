@@ -6,6 +6,7 @@
 #include "dropping.h"
 #include "effort.h"
 #include "mesh.h"
+#include "node/replication/invalidation.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/resync/handoff.h"
 #include "node/replication/resync/repair.h"
@@ -763,6 +764,53 @@ Test(repair, older_value_goes_if_a_node_in_a_minority_has_written_and_removed_a_
         resync_await();
         cr_expect(!has_value(NEXT) && !has_value(OTHER), "the primary had it: %u", primary_has_it);
     }
+}
+
+/* FORMER has missed a touch of NEXT, and drops its value for a note on that. */
+Test(repair, note_on_a_missed_touch_casts_no_doubt_on_the_touched_value)
+{
+    struct worker *w = m.node[FORMER].worker;
+    struct store_record touched = { .key = key_slice(), .value = SLICE("a"), .touches = 1 };
+
+    set(FORMER, 'a', 1, 0);
+    pass(5 * MSEC);
+    store_show(w->ctx, store_hash(touched.key), STORE_ANY, version_take, &touched.version);
+    cr_assert(store_merge_touch(m.node[NEXT].worker->ctx, &touched));
+    cr_assert(invalidation_send_note(
+        m.wire[NEXT][FORMER].link,
+        store_record_note(m.node[NEXT].node->store, store_hash(touched.key), &touched)));
+    pass(5 * MSEC);
+    cr_assert(!has_value(FORMER));
+    m.sure_until = w->now;
+    removals_flood(store_version_at(w->node->store, w->now + 5 * SEC));
+    m.lag = VIEW_LAG_ANY;
+    take_over(true);
+    resync_await();
+    cr_expect_eq(get(), 'a');
+}
+
+/* FORMER no longer owns the key, and one of its filters has an earlier value. */
+Test(repair, value_that_the_early_walk_offers_is_not_in_doubt_afterwards)
+{
+    struct worker *w = m.node[FORMER].worker;
+    uint64_t version = store_version_at(w->node->store, w->now);
+
+    for (unsigned n = 0; view_holds(w->view, key_slice(), store_hash(key_slice())); n++) {
+        sprintf(key, "key%u", n);
+    }
+    m.sure_until = m.degraded_at = m.former_since = w->now;
+    put(FORMER, "a", version - 256);
+    evict();
+    for (unsigned i = 0; i < NODES; i++) {
+        put(i, "b", version);
+    }
+    removals_flood(version + 256);
+    cr_assert(store_mark_unverified(w->ctx, key_slice(), store_hash(key_slice()), UINT64_MAX));
+    m.lag = VIEW_LAG_ANY;
+    take_over(true);
+    resync_await();
+    cr_expect(has_value(NEXT) && has_value(OTHER));
+    cr_expect_eq(store_presence_of(w->ctx, store_hash(key_slice())), STORE_NO_RECORD);
 }
 
 /* FORMER does not own the key, and one of its filters matches. */
