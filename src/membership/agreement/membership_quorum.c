@@ -220,10 +220,14 @@ state_update(struct membership *c, struct view_quorum *state, usec_t now)
     }
 }
 
-/* A dead node of the ring counts: it may hold a lease behind a partition. */
+/* A dead node of the ring counts: it may hold a lease behind a partition. Invariant: a node's own
+ * stop does not end the use. The last nodes of a shutdown would erase their saved votes. */
 static bool
-quorum_is_used(const struct view *v)
+quorum_is_used(const struct membership *c, const struct view *v)
 {
+    if (c->life->has_left) {
+        return c->view->quorum.is_used;
+    }
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
         if ((n->state < MEMBER_DEAD || (n->state == MEMBER_DEAD && n->in_ring)) &&
             (n->info.features & CLUSTER_QUORUM) != 0) {
@@ -265,7 +269,7 @@ membership_quorum_on_view(struct membership *c, struct view *v, usec_t now)
     v->quorum = c->view->quorum;
     v->quorum.has_leases = !c->ring->uses_facts;
     v->quorum.owners_max = v->quorum.has_leases ? owners_max_of(c, v) : 0;
-    v->quorum.is_used = quorum_is_used(v);
+    v->quorum.is_used = quorum_is_used(c, v);
     if (!members_tell(c, v, now)) {
         return false;
     }

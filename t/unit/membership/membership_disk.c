@@ -155,6 +155,30 @@ Test(membership_disk, whole_cluster_goes_on_with_its_series_if_it_has_saved_vote
     }
 }
 
+/* Each of them sees all nodes as stopped before its process ends. */
+Test(membership_disk, last_nodes_of_a_shutdown_keep_their_saved_votes)
+{
+    uint64_t voter_run[3];
+
+    cluster_with_disks(3, "quorum");
+    for (int i = 0; i < 3; i++) {
+        struct membership_out out;
+
+        voter_run[i] = status(i)->voter_run;
+        membership_leave(world.node[i].control, false, world.now, &out);
+        obey(i, &out);
+        pass(50 * MSEC);
+    }
+    pass(5 * SEC);
+    stop_all(0, 3);
+    start_all(0, 3);
+    pass(10 * SEC);
+    for (int i = 0; i < 3; i++) {
+        cr_expect(eq(u64, status(i)->voter_run, voter_run[i]), "node %d", i);
+    }
+    expect_leases(0, 3, true, 1);
+}
+
 /* Otherwise it would take back quorum keys that were removed since the failover. */
 Test(membership_disk, node_saves_that_it_has_all_writes_again_after_a_failover)
 {
