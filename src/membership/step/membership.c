@@ -10,6 +10,7 @@
 #include "membership/decisions/membership_rights.h"
 #include "membership/decisions/membership_search.h"
 #include "membership/decisions/membership_self.h"
+#include "membership/decisions/membership_takeover.h"
 #include "membership/decisions/membership_unreachable.h"
 #include "membership/gossip/membership_barrier.h"
 #include "membership/gossip/membership_clock.h"
@@ -403,6 +404,10 @@ membership_leave(struct membership *c, bool for_good, usec_t now, struct members
     if (c->life->has_left) {
         /* it is about to exit */
     } else if (swim_alive(c->swim) <= 1) {
+        /* The last node of a shutdown has served until now, and its saved run has to say so. */
+        if (c->life->stage == STOP_NONE && c->self.phase == PHASE_UP && !c->out.view_stale) {
+            membership_takeover_begin(c, now);
+        }
         membership_life_end_alone(c, now);
     } else if (c->life->stage < (for_good ? STOP_DRAINING : STOP_ANNOUNCED)) {
         membership_leave_begin(c, for_good, now);

@@ -245,8 +245,8 @@ membership_write_clean_stop(const struct membership *c, struct buf *out)
     usec_t began = membership_clock_past(c, c->takeover->began);
     usec_t lag = c->node ? atomic_load(&c->node->skew.lag) : 0;
     usec_t delivered = c->node ? atomic_load(&c->node->delivered_until) : 0;
+    bool has_stopped = c->life->has_left && c->takeover->began != 0;
     /* No failover has preceded its stop. A draft has no regular stamps. */
-    bool has_stopped = c->life->has_left && c->life->stage != STOP_NONE;
     bool has_served = has_stopped && own && view_dead_count(c->view) == 0 && !c->view->has_missed &&
                       membership_anti_entropy_is_verified(c) &&
                       (c->self.phase == PHASE_UP || own->stamp >= began || c->ring->draft != 0);
