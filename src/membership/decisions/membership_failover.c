@@ -364,12 +364,6 @@ node_is_replaced(const struct membership *c, const struct view_node *n)
     return n->place == RING_REPLACED;
 }
 
-static bool
-node_has_place(const struct membership *c, const struct view_node *n)
-{
-    return !node_is_replaced(c, n);
-}
-
 /* True if a dead member keeps its entry beyond remove_dead_after. */
 static bool
 entry_is_held(const struct membership *c, const struct ring_entry *op)
@@ -377,7 +371,7 @@ entry_is_held(const struct membership *c, const struct ring_entry *op)
     bool holds_quorum_keys = c->quorum->holds_ring && membership_stopped_stays(c, op->node, true);
     /* Its removal would give keys that have lost all owners to nodes that have not copied them. */
     bool awaits_joins = op->state == RING_REPLACED && joins_go_first(c) &&
-                        membership_ring_strands(c, node_is_replaced, node_has_place);
+                        membership_ring_strands(c, node_is_replaced, membership_ring_has_place);
 
     assert(op->kind == RING_ENTRY_MEMBER && op->node != c->self.id);
     return holds_quorum_keys || awaits_joins;

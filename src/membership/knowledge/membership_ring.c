@@ -145,6 +145,13 @@ membership_ring_lacks_quorum(const struct membership *c, bool without_self)
 }
 
 bool
+membership_ring_has_place(const struct membership *c, const struct view_node *n)
+{
+    (void)c;
+    return n->in_ring && n->place != RING_REPLACED;
+}
+
+bool
 membership_ring_strands(const struct membership *c, membership_node_fn *has,
                         membership_node_fn *serves)
 {

@@ -47,6 +47,8 @@ unsigned membership_replicas(const struct membership *c);
 /* True if the level quorum is in use, and some keys may lack a quorum that re-replication would
  * restore. without_self: once this node has stopped. */
 bool membership_ring_lacks_quorum(const struct membership *c, bool without_self);
+/* True if the node is in the ring, and has not been replaced. */
+bool membership_ring_has_place(const struct membership *c, const struct view_node *n);
 /* True if for some keys `serves` holds for no owner, and `has`, unless it is NULL, for one. */
 bool membership_ring_strands(const struct membership *c, membership_node_fn *has,
                              membership_node_fn *serves);

@@ -247,19 +247,12 @@ node_serves(const struct membership *c, const struct view_node *n)
     return n->serving;
 }
 
-static bool
-node_has_place(const struct membership *c, const struct view_node *n)
-{
-    (void)c;
-    return n->in_ring && n->place != RING_REPLACED;
-}
-
 /* True if a node hides records, and no member is lost. It might hide them for days otherwise. */
 static bool
 verdicts_are_near(const struct membership *c)
 {
     for (const struct view_node *n = c->view->node; n < c->view->node + c->view->count; n++) {
-        if (n->state == MEMBER_DEAD && !n->is_superseded && !node_has_place(c, n)) {
+        if (n->state == MEMBER_DEAD && !n->is_superseded && !membership_ring_has_place(c, n)) {
             return false;
         }
     }
@@ -273,11 +266,12 @@ membership_stopped_awaited(const struct membership *c)
 
     if (v->replicas < 2 || !write_level_may_exceed_one(c->settings) ||
         !membership_stopped_stays(c, c->self.id, true) ||
-        !(verdicts_are_near(c) || membership_ring_strands(c, node_has_place, node_serves))) {
+        !(verdicts_are_near(c) ||
+          membership_ring_strands(c, membership_ring_has_place, node_serves))) {
         return AWAITED_BY_NONE;
     }
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        if (n->state >= MEMBER_DEAD && n->info.weight > 0 && node_has_place(c, n)) {
+        if (n->state >= MEMBER_DEAD && n->info.weight > 0 && membership_ring_has_place(c, n)) {
             return AWAITED_WITH_ABSENT;
         }
     }
