@@ -204,8 +204,10 @@ rare_seeds_run(struct totals *sum)
         { FAILURE_STOP_LOST, 33000244, "a gateway asks a node of a minority for its ring" },
         { FAILURE_STOP_LOST, 33001002, "the second of four nodes stops, and the last one is lost" },
         { FAILURE_STOP_LOST, 33001005, "the same, but it steps down without a drain" },
+        { FAILURES, 31003487, "after a split, a spare copy reaches the primary first" },
+        { FAILURES, 40000097, "notes on earlier touches meet the last node of a shutdown" },
         { FAILURE_REBOOTS, 37001008, "two slow drains end while the last holder of a key is down" },
-        { FAILURE_REBOOTS, 37001016, "a slow drain ends while other nodes hide their records" },
+        { FAILURE_REBOOTS, 37001016, "it ends while others hide records; then a voter is lost" },
         { FAILURE_REBOOTS, 37001017, "the same, just as the last awaited node is back" },
     };
 

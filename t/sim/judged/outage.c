@@ -92,8 +92,10 @@ reboots_play(struct workload *w, struct episode *e)
             struct host *h = &t->host[e->order[i]];
 
             down_at[i] = down_at[i] == 0 && !h->running ? now_of(w) : down_at[i];
-            if (down_at[i] != 0 && !h->running && now_of(w) >= down_at[i] + e->span) {
-                e->alone = back == 0 ? now_of(w) : e->alone;
+            if (down_at[i] != 0 && (e->gone >> h->index & 1) != 0) {
+                back |= 1U << h->index;
+            } else if (down_at[i] != 0 && !h->running && now_of(w) >= down_at[i] + e->span) {
+                e->alone = e->alone < now_of(w) ? e->alone : now_of(w);
                 back |= 1U << h->index;
                 host_start(h);
             }
@@ -212,7 +214,8 @@ level_that_stays(const struct scenario *s, const struct episode *e)
 {
     unsigned lost = e->gone | e->wiped;
     /* A node that has stopped later may have the only copy of a newer value. */
-    bool later_is_lost = e->pace != 0 && (lost & ~(1U << e->order[0])) != 0;
+    unsigned first = e->failure == FAILURE_REBOOTS ? 0 : 1U << e->order[0]; /* it may exit last */
+    bool later_is_lost = e->pace != 0 && (lost & ~first) != 0;
 
     if (!scenario_keeps_majority(e, lost) || (e->failure == FAILURE_BLACKOUT && s->is_full)) {
         return LEVELS; /* a power cut empties the flash files */
@@ -226,6 +229,7 @@ outage_play(struct workload *w, struct episode *e)
     e->loses_below = level_that_stays(w->testbed->scenario, e);
     if (e->failure == FAILURE_REBOOTS) {
         reboots_play(w, e);
+        e->lost_at = now_of(w);
     } else {
         (e->failure >= FAILURE_BLACKOUT ? power_cut : stops_play)(w, e);
         e->lost_at = now_of(w);

@@ -243,6 +243,18 @@ lost_draw(struct draft *d, const struct episode *e)
     return set;
 }
 
+/* The span chooses the machine that an autoscaler removes meanwhile, if any. */
+static void
+reboots_draw(struct draft *d, struct episode *e)
+{
+    unsigned ms = (unsigned)(e->span / USEC_PER_MSEC);
+
+    e->pace = (usec_t)(1000 + pick(&d->rng, 5000)) * USEC_PER_MSEC;
+    if (ms % 3 == 0 && d->scenario->layout != LAYOUT_SITES && spares_left(d) > 0) {
+        e->gone = 1u << e->order[ms / 3 % e->order_count];
+    }
+}
+
 static void
 outage_draw(struct draft *d, struct episode *e)
 {
@@ -270,7 +282,7 @@ outage_draw(struct draft *d, struct episode *e)
         e->wiped = d->members;
         e->seeds = d->members | seeds_gone(1 + pick(r, SCENARIO_MACHINES - SCENARIO_SPARES_END));
     } else if (e->kind == FAILURE_REBOOTS) {
-        e->pace = (usec_t)(1000 + pick(r, 5000)) * USEC_PER_MSEC;
+        reboots_draw(d, e);
     } else if (e->kind == FAILURE_MOST_DIE) {
         e->gone = e->victims;
     } else if (e->kind == FAILURE_STOP_LOST ||
