@@ -140,6 +140,24 @@ device_read(void *arg, char *room, size_t bytes, uint64_t offset)
                : EINTR;
 }
 
+static void
+writes_count(struct host_flash *f, size_t len)
+{
+    struct sim_clock *world = f->host->world;
+    uint64_t quarter = f->device.size / 4, was = f->written / quarter;
+
+    f->written += len;
+    if (f->written / quarter != was) {
+        f->written_at[f->written / quarter % HOST_FLASH_MARKS] = world->now;
+        usec_t oldest = f->written_at[(f->written / quarter + 1) % HOST_FLASH_MARKS];
+
+        world->churned_at = oldest > world->churned_at ? oldest : world->churned_at;
+    }
+    if (f->device.faults == 0) {
+        world->flashed_at = world->now;
+    }
+}
+
 static int
 device_write(void *arg, const char *bytes, size_t len, uint64_t offset)
 {
@@ -150,9 +168,7 @@ device_write(void *arg, const char *bytes, size_t len, uint64_t offset)
     }
     sim_trace(f->host->world, "node %u: writes %zu bytes to flash at %llu", f->host->index, len,
               (unsigned long long)offset);
-    if (f->device.faults == 0) {
-        f->host->world->flashed_at = f->host->world->now;
-    }
+    writes_count(f, len);
     if (!io_await(f, len)) {
         sim_device_tear(&f->device, bytes, len, offset);
         return EINTR;

@@ -15,12 +15,16 @@
 #include "sim_device.h"
 #include "sim_host.h"
 
+#define HOST_FLASH_MARKS 9u /* the last eight are complete */
+
 struct host_flash {
     struct host *host;
     struct sim_device device;
-    struct flash_header header; /* as the file has it */
-    struct live_map *kept;      /* what the next start finds, or NULL */
-    bool has_saved;             /* the last process has written its memory to the file */
+    struct flash_header header;          /* as the file has it */
+    struct live_map *kept;               /* what the next start finds, or NULL */
+    bool has_saved;                      /* the last process has written its memory to the file */
+    uint64_t written;                    /* bytes, in all runs */
+    usec_t written_at[HOST_FLASH_MARKS]; /* when the last quarters of the file's size were begun */
 
     /* Of the process. */
     struct live_map *map;

@@ -393,7 +393,7 @@ is_witnessed(const struct judge *j, const struct call *c)
     }
     /* Soon afterwards the other nodes exchange records, which evicts. Quorum keys wait longer. */
     return c->is_audit && before != NULL && before->is_audit && before->outcome == OUTCOME_OK &&
-           before->written == c->written && *j->flashed_at + RECLAIMED < before->began &&
+           before->written == c->written && j->world->flashed_at + RECLAIMED < before->began &&
            judge_level(j, c->key) == LEVEL_ALL;
 }
 
@@ -405,22 +405,12 @@ is_reserved(const struct judge *j, const struct call *write)
            (ledger_is_reserved(write->key) && write->began >= j->reserved_at);
 }
 
-/* True if overlapping reboots of two sites have come between the calls. Their stops become drains,
- * which leave the data of four full nodes on one or two, and so overflow the flash files. */
+/* True if a node has written its flash file over twice since that call. The clients write far too
+ * little for that, so the copies of other nodes have filled it with values that are all to stay. */
 static bool
-drains_overflow(const struct judge *j, const struct call *last, const struct call *c)
+flash_overflows(const struct judge *j, const struct call *last)
 {
-    const struct scenario *s = j->scenario;
-
-    if (s->layout != LAYOUT_SITES || ledger_group(c->key) < GROUP_LIST) {
-        return false;
-    }
-    for (const struct episode *e = s->episode; e < s->episode + s->count; e++) {
-        if (e->failure == FAILURE_REBOOTS && c->ended >= e->second && last->began <= e->ended) {
-            return true;
-        }
-    }
-    return false;
+    return ledger_group(last->key) >= GROUP_LIST && last->began < j->world->churned_at;
 }
 
 /* A set, touch, incr or append starts the time again for which an item stays. */
@@ -435,7 +425,7 @@ may_be_evicted(const struct judge *j, const struct call *write, const struct cal
     while (last != write && !(last->verb >= VERB_TOUCH && must_show(j, last, c))) {
         last = call_before(j, last);
     }
-    return (j->ledger->written - last->written >= NODE_WINDOW || drains_overflow(j, last, c)) &&
+    return (j->ledger->written - last->written >= NODE_WINDOW || flash_overflows(j, last)) &&
            !is_witnessed(j, c);
 }
 

@@ -6,6 +6,7 @@
  * lists them.
  */
 #pragma once
+#include "../engine/sim_clock.h"
 #include "ledger.h"
 #include "scenario.h"
 
@@ -15,8 +16,8 @@ struct judge {
     const struct ledger *ledger;
     const struct scenario *scenario;
     const struct machines *machines;
-    usec_t reserved_at;       /* from then on, all nodes have the reserves of pools */
-    const usec_t *flashed_at; /* of the simulated devices: sim_clock.h */
+    usec_t reserved_at;            /* from then on, all nodes have the reserves of pools */
+    const struct sim_clock *world; /* only for the writes to the flash devices */
     /* Replies that showed a value or a miss, and those for which only one of the two was right. */
     uint64_t reads, exact;
 };

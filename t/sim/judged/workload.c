@@ -295,10 +295,9 @@ void
 workload_init(struct workload *w, struct testbed *t)
 {
     *w = (struct workload){ .testbed = t, .doors = SCENARIO_GATEWAY + 1 };
-    w->judge = (struct judge){ .ledger = &w->ledger,
-                               .scenario = t->scenario,
-                               .machines = &t->machines,
-                               .flashed_at = &t->world.flashed_at };
+    w->judge = (struct judge){
+        .ledger = &w->ledger, .scenario = t->scenario, .machines = &t->machines, .world = &t->world
+    };
     w->config = (struct caller_config){ &t->paths, &w->ledger, w->doors - 1, call_on_end, w };
     rng_init(&w->rng, t->world.seed ^ UINT64_C(0x6c6f6164));
     for (unsigned i = 0; i < w->doors * WORKLOAD_CLIENTS; i++) {
