@@ -287,8 +287,8 @@ record_is_given_up(const struct request *offer, const struct record *r)
            !view_holds(offer->peers->worker->view, r->key, store_hash(r->key));
 }
 
-/* True until the main walk of a round with a repair. Invariant: no value is handed off before that.
- * The repair would find it missing, and a false doubt would then delete it on its new owners. */
+/* Invariant: in a round with a repair, only the main walk hands values off. The repair would find
+ * them missing, and a false doubt would then delete them on their new owners. */
 static bool
 repair_may_follow(const struct peers *p)
 {

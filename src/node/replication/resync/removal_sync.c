@@ -4,6 +4,7 @@
 #include "node/peer/peers.h"
 #include "node/replication/invalidation.h"
 #include "node/replication/prefix_sync.h"
+#include "node/replication/record_drop.h"
 #include "node/replication/replicate.h"
 #include "node/replication/resync/stand_in.h"
 #include "node/wal/record_convert.h"
@@ -93,10 +94,17 @@ value_judge(void *arg, const struct store_record *r)
     }
     if (p->note.version == r->version) {
         /* Only the expiry time is outdated. A tombstone would delete the touched value too, which
-         * another node may yet offer. So would a repair, if this node noted a removal of its own:
-         * in a filter, that casts doubt on all touches. The learned note keeps this state out. */
-        assert(r->touches < p->note.touches);
-        (void)store_drop_foreign(w->ctx, r->key, p->note.hash, r->version);
+         * another node may yet offer. */
+        struct store_record touched = { .key = r->key,
+                                        .version = r->version,
+                                        .touches = p->note.touches };
+
+        assert(r->touches < touched.touches);
+        /* An unverified value goes as in a handoff. In a filter, a note of this node's own would
+         * make its repair delete the touched value. */
+        if (!record_drop(w, r, STORE_DROP_HANDED_OFF)) {
+            (void)record_drop(w, &touched, STORE_DROP_ENDED);
+        }
         if (is_primary) {
             replicate_note_gap(w, r->key);
         }

@@ -766,7 +766,7 @@ Test(repair, older_value_goes_if_a_node_in_a_minority_has_written_and_removed_a_
     }
 }
 
-/* FORMER has missed a touch of NEXT, and drops its value for a note on that. */
+/* FORMER has missed a touch of NEXT, and drops its unverified value for a note on that. */
 Test(repair, note_on_a_missed_touch_casts_no_doubt_on_the_touched_value)
 {
     struct worker *w = m.node[FORMER].worker;
@@ -776,11 +776,12 @@ Test(repair, note_on_a_missed_touch_casts_no_doubt_on_the_touched_value)
     pass(5 * MSEC);
     store_show(w->ctx, store_hash(touched.key), STORE_ANY, version_take, &touched.version);
     cr_assert(store_merge_touch(m.node[NEXT].worker->ctx, &touched));
+    cr_assert(store_mark_unverified(w->ctx, touched.key, store_hash(touched.key), UINT64_MAX));
     cr_assert(invalidation_send_note(
         m.wire[NEXT][FORMER].link,
         store_record_note(m.node[NEXT].node->store, store_hash(touched.key), &touched)));
-    pass(5 * MSEC);
-    cr_assert(!has_value(FORMER));
+    mesh_wait(&m, 0);
+    cr_assert_eq(store_presence_of(w->ctx, store_hash(touched.key)), STORE_NO_RECORD);
     m.sure_until = w->now;
     removals_flood(store_version_at(w->node->store, w->now + 5 * SEC));
     m.lag = VIEW_LAG_ANY;
