@@ -3,6 +3,7 @@
  */
 #define NODES 8
 #include "membership/agreement/membership_entries.h"
+#include "membership/knowledge/membership_saved.h"
 #include "effort.h"
 #include "membership_net.h"
 
@@ -177,6 +178,25 @@ Test(membership_disk, last_nodes_of_a_shutdown_keep_their_saved_votes)
         cr_expect(eq(u64, status(i)->voter_run, voter_run[i]), "node %d", i);
     }
     expect_leases(0, 3, true, 1);
+}
+
+/* Otherwise the removals of the whole shutdown would cast doubt on its records. */
+Test(membership_disk, last_node_saves_that_it_had_all_writes_unless_another_one_is_dead)
+{
+    for (int has_died = 0; has_died < 2; has_died++) {
+        cluster_with_disks(2, "all");
+        if (has_died) {
+            stop(1);
+        } else {
+            stop_cleanly(1, false);
+        }
+        pass(20 * SEC);
+        stop_cleanly(0, false);
+        start(0);
+        cr_expect(eq(int, world.node[0].control->saved->run.had_all_until == 0, has_died));
+        teardown();
+        setup();
+    }
 }
 
 /* Otherwise it would take back quorum keys that were removed since the failover. */
