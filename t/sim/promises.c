@@ -207,8 +207,8 @@ rare_seeds_run(struct totals *sum)
         { FAILURES, 31003487, "after a split, a spare copy reaches the primary first" },
         { FAILURES, 40000097, "notes on earlier touches meet the last node of a shutdown" },
         { FAILURE_REBOOTS, 37001008, "two slow drains end while the last holder of a key is down" },
-        { FAILURE_REBOOTS, 37001016, "it ends while others hide records; then a voter is lost" },
-        { FAILURE_REBOOTS, 37001017, "the same, just as the last awaited node is back" },
+        { FAILURE_REBOOTS, 37001016, "a slow drain meets hidden records; later a voter is lost" },
+        { FAILURE_REBOOTS, 37001017, "a slow drain ends just as the last awaited node is back" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -11,6 +11,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define LOOK_EVERY    (10 * USEC_PER_MSEC) /* at a device that hangs, or a suspended process */
 #define SAVE_TIME     (10 * USEC_PER_SEC)
@@ -351,6 +352,8 @@ host_flash_open(struct host *h)
     }
     f->state = THREAD_LOADS;
     f->lag = 0;
+    f->written = 0;
+    memset(f->written_at, 0, sizeof f->written_at);
     f->is_pressed = false;
     f->io_left = h->may_die_twice && rng_below(&f->device.rng, KILLED_ONE_IN) == 0
                      ? 1 + (unsigned)rng_below(&f->device.rng, 20)

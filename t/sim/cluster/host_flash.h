@@ -15,16 +15,14 @@
 #include "sim_device.h"
 #include "sim_host.h"
 
-#define HOST_FLASH_MARKS 9u /* the last eight are complete */
+#define HOST_FLASH_MARKS 9u /* enclose twice the size of the file */
 
 struct host_flash {
     struct host *host;
     struct sim_device device;
-    struct flash_header header;          /* as the file has it */
-    struct live_map *kept;               /* what the next start finds, or NULL */
-    bool has_saved;                      /* the last process has written its memory to the file */
-    uint64_t written;                    /* bytes, in all runs */
-    usec_t written_at[HOST_FLASH_MARKS]; /* when the last quarters of the file's size were begun */
+    struct flash_header header; /* as the file has it */
+    struct live_map *kept;      /* what the next start finds, or NULL */
+    bool has_saved;             /* the last process has written its memory to the file */
 
     /* Of the process. */
     struct live_map *map;
@@ -35,10 +33,12 @@ struct host_flash {
     struct timer resume;
     enum { THREAD_LOADS, THREAD_SLEEPS, THREAD_WORKS, THREAD_ENDS, THREAD_IS_KILLED } state;
     bool is_woken;
-    bool is_pressed;         /* its next step moves some keys of the history; see flash_probes.c */
-    usec_t lag;              /* that the save has taken */
-    unsigned io_left;        /* not 0: the save or the load is killed at that I/O */
-    struct host_read *reads; /* of the workers, at the device or done */
+    bool is_pressed;  /* its next step moves some keys of the history; see flash_probes.c */
+    usec_t lag;       /* that the save has taken */
+    unsigned io_left; /* not 0: the save or the load is killed at that I/O */
+    uint64_t written; /* bytes */
+    usec_t written_at[HOST_FLASH_MARKS]; /* when they passed each quarter of the file's size */
+    struct host_read *reads;             /* of the workers, at the device or done */
 };
 
 void host_flash_new(struct host *h, uint64_t file_bytes);

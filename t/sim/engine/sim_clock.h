@@ -33,7 +33,7 @@ struct sim_clock {
     uint64_t hash;      /* of the trace so far */
     uint64_t events;    /* timers that ran */
     usec_t flashed_at;  /* the last write to a flash device without faults */
-    usec_t churned_at;  /* since then, some flash file has been written over twice */
+    usec_t churned_at;  /* since then, one process has written its flash file over twice */
     bool trace;         /* print the trace */
     const char *repeat; /* the command that repeats the run; printed on failure */
     struct timer **heap;
