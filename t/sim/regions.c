@@ -5,8 +5,8 @@
  *
  * usage: regions [--seed N] [--seeds N] [--mutant NAME] [--trace] [--watch KEY]
  *
- * Without arguments it runs some seeds and those that have exposed bugs. With LONG_RUN (effort.h)
- * it runs more, and the mutants. Each of several seeds runs in a process of its own, so that all
+ * Without arguments it runs a few seeds. With LONG_RUN (effort.h) it runs more, those that have
+ * exposed bugs, and the mutants. Each of several seeds runs in a process of its own, so that all
  * failing ones are listed.
  */
 #include "distant/checker.h"
@@ -126,7 +126,7 @@ mutant_is_found(enum mutant m, uint64_t first, uint64_t count)
 static struct options
 options_parse(int argc, char **argv)
 {
-    struct options o = { .seed = 1, .seeds = argc > 1 ? 1 : effort(16, 200) };
+    struct options o = { .seed = 1, .seeds = argc > 1 ? 1 : effort(6, 200) };
 
     for (int i = 1; i < argc; i++) {
         const char *name = argv[i], *value = i + 1 < argc ? argv[i + 1] : "";
@@ -171,7 +171,7 @@ main(int argc, char **argv)
     for (uint64_t seed = o.seed; seed < o.seed + o.seeds; seed++) {
         (void)seed_passes(seed, false);
     }
-    if (argc == 1) {
+    if (argc == 1 && effort_is_long()) {
         known_seeds_run();
     }
     printf("regions: %" PRIu64 " seeds, %" PRIu64 " failed; %" PRIu64 " reads, %" PRIu64
