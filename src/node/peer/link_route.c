@@ -289,9 +289,10 @@ link_route_answered(struct link *l, bool is_cut_off, usec_t now)
     }
 }
 
-/* Both counts include this node. */
+/* The first two counts include this node. */
 struct reach {
     unsigned live, reached;
+    unsigned suspects; /* live ones that are not reached, and that gossip suspects too */
 };
 
 static struct reach
@@ -300,27 +301,34 @@ reach_count(const struct peers *p, usec_t now)
     struct reach r = { .reached = 1 };
 
     for (unsigned i = 0; i < p->at_count; i++) {
-        if (p->worker->view->node[i].state < MEMBER_DEAD) {
+        enum member_state state = p->worker->view->node[i].state;
+
+        if (state < MEMBER_DEAD) {
+            bool works = link_works(p->at[i], now);
+
             r.live++;
-            r.reached += link_works(p->at[i], now);
+            r.reached += works;
+            r.suspects += state == MEMBER_SUSPECT && !works;
         }
     }
     return r;
 }
 
 bool
-link_route_reaches_most(const struct peers *p, usec_t now)
+link_route_is_cut_off(const struct peers *p, usec_t now)
 {
     struct reach r = reach_count(p, now);
 
-    return 2 * r.reached > r.live;
+    return 2 * r.reached <= r.live - r.suspects;
 }
 
 /* False if the fault may be here. One of two nodes cannot tell, so it leaves that to its peer. */
 static bool
 may_blame_peer(const struct peers *p, usec_t now)
 {
-    return link_route_reaches_most(p, now) || reach_count(p, now).live == 2;
+    struct reach r = reach_count(p, now);
+
+    return 2 * r.reached > r.live || r.live == 2;
 }
 
 /* True if gossip finds no fault with other nodes, but none of them can be reached, so that this

@@ -90,8 +90,9 @@ void link_route_up(struct link *l, usec_t now);
 void link_route_down(struct link *l, usec_t now);
 /* Call for each pong. */
 void link_route_answered(struct link *l, bool is_cut_off, usec_t now);
-/* True if this node and those that answer this worker are most of the live members. */
-bool link_route_reaches_most(const struct peers *p, usec_t now);
+/* True unless this node and those that answer this worker are most of the live members. Silent
+ * suspects do not count: a peer that sees their deaths first would blame this node for them. */
+bool link_route_is_cut_off(const struct peers *p, usec_t now);
 /* Sets the node's failover_is_near while no link works, until the peers have had time to take it
  * out. After that their links have failed too, and it stays. Also sets its reaches_peer_since.
  * For peers_tick(). */

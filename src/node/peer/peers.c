@@ -522,7 +522,7 @@ peers_tick(struct peers *p, usec_t now)
     if (is_round) {
         peers_shrink_requests(p);
         replyq_pool_shrink(&p->worker->replyq);
-        p->is_cut_off = !link_route_reaches_most(p, now);
+        p->is_cut_off = link_route_is_cut_off(p, now);
         link_pace_round(p, now);
     }
     if (p->worker->view->is_gateway) {

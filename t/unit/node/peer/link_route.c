@@ -301,6 +301,21 @@ Test(link_route, peer_whose_own_links_fail_is_reported)
     cr_expect(eq(str, reports(4), "...."));
 }
 
+Test(link_route, node_is_not_cut_off_by_the_deaths_of_its_suspects)
+{
+    struct view *v = m.node[0].node->view;
+
+    cr_assert(eq(str, dial(1), "d"));
+    for (unsigned i = 2; i < m.count; i++) {
+        mesh_break(&m, 0, i);
+    }
+    cr_expect(link_route_is_cut_off(l->peers, now));
+    for (unsigned i = 2; i < m.count; i++) {
+        v->node[view_find(v, mesh_id(i))].state = MEMBER_SUSPECT;
+    }
+    cr_expect(not(link_route_is_cut_off(l->peers, now)));
+}
+
 Test(link_route, worker_that_reaches_few_nodes_reports_none)
 {
     mesh_break(&m, 0, 2);
