@@ -93,14 +93,17 @@ before_find(struct before *b, node_id id)
     return b->next < b->count && b->at[b->next]->node == id ? b->at[b->next] : NULL;
 }
 
-/* Begins or prolongs the wait of start_wait.h. A process that keeps restarting must not hold
- * commands for ever. */
+/* Begins the wait of start_wait.h, or prolongs it while commands wait. A process that keeps
+ * restarting must not hold those for ever. */
 static void
 start_note(struct peers *p, usec_t now)
 {
     const usec_t wait = START_SECONDS * USEC_PER_SEC;
+    bool holds_commands = p->retrying || worker_first_blocked(p->worker, BLOCKED_VIEW);
 
-    p->start_wait_since = now < p->start_wait_until ? p->start_wait_since : now;
+    if (now >= p->start_wait_until || !holds_commands) {
+        p->start_wait_since = now;
+    }
     if (now - p->start_wait_since < wait) {
         p->start_wait_until = now + wait;
     }
