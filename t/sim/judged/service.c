@@ -115,8 +115,11 @@ door_has_failed(const struct judge *j, const struct call *c)
         if (e->began > c->ended || e->healed < c->began) {
             continue;
         }
-        if (j->scenario->has_long_values && ends_a_process(e->failure) &&
-            c->began < e->began + FAILOVER && c->ended >= e->began) {
+        bool is_interrupted = ends_a_process(e->failure)
+                                  ? c->began < e->began + FAILOVER
+                                  : scenario_splits(e->failure) && c->began <= e->began;
+
+        if (j->scenario->has_long_values && is_interrupted && c->ended >= e->began) {
             return true; /* a value on its connection may have been under way in pieces */
         }
         if (availability_applies(e->failure)      ? availability_allows_error(j, e, c)
