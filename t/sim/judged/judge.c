@@ -64,15 +64,11 @@ is_on_lost_disk(const struct judge *j, const struct call *write, const struct ca
  * not wait for a node that they had replaced before their own stop, or that has lost its files. In
  * overlapping reboots, the call may have run on a node that had yet to stop. */
 static bool
-is_awaited(const struct judge *j, const struct episode *outage, const struct call *c)
+is_awaited(const struct episode *outage, const struct call *c)
 {
-    const struct scenario *s = j->scenario;
-    bool may_be_replaced = outage->pace != 0 && (s->has_short_timers || outage->replicas < 3 ||
-                                                 s->layout == LAYOUT_SITES);
-
     return c->began > outage->alone && c->ended < outage->together &&
            outage->failure != FAILURE_REBOOTS && (outage->wiped | outage->gone) == 0 &&
-           !may_be_replaced;
+           !outage->shrinks_ring;
 }
 
 /* True if the call may have run while a node of that outage was down, or not yet found. */
@@ -81,7 +77,7 @@ ran_apart(const struct judge *j, const struct episode *outage, const struct call
 {
     usec_t from = judge_level(j, c->key) == LEVEL_ONE ? outage->began : outage->alone;
 
-    return c->ended > from && c->began - MET < outage->together && !is_awaited(j, outage, c);
+    return c->ended > from && c->began - MET < outage->together && !is_awaited(outage, c);
 }
 
 /* True if a sole seed without files may have been a cluster of its own, which removes no record. */

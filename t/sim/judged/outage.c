@@ -29,6 +29,19 @@ is_sole_heir(const struct host *h)
     return ring_plan_size(atomic_load(&h->node->view)->entries) == 1;
 }
 
+/* True if this node's ring has lost some of the episode's members. */
+static bool
+ring_has_shrunk(const struct host *h, const struct episode *e)
+{
+    const struct view *v = atomic_load(&h->node->view);
+    unsigned placed = 0;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        placed += n->in_ring && n->in_next && n->info.weight > 0;
+    }
+    return placed < scenario_count(e->members);
+}
+
 /* The writers stop before the last nodes do, as doc/operations.md asks. */
 static void
 stops_play(struct workload *w, struct episode *e)
@@ -46,6 +59,7 @@ stops_play(struct workload *w, struct episode *e)
         if (is_lost && e->pace != 0 && e->replicas > 2 && is_sole_heir(&t->host[e->order[i]])) {
             e->loses_below = LEVELS;
         }
+        e->shrinks_ring |= e->pace != 0 && ring_has_shrunk(&t->host[e->order[i]], e);
         e->second = i == 1 ? now_of(w) : e->second;
         testbed_stop(t, e->order[i]);
         if (e->pace != 0) {
