@@ -88,7 +88,7 @@ struct view_restored {
     uint64_t earlier_until; /* the highest version of START_EARLIER */
     bool is_open;           /* those above level one have had no verdict yet */
     bool has_handed_over;   /* the same, and its last run ended with a complete handover */
-    bool has_lost_place;    /* the ring has given its keys to others since that run */
+    bool has_lost_place;    /* a later ring has given its keys to others, or a lost one may have */
     bool may_lose_place;    /* no voters have confirmed the ring, so a later one may have done so */
     bool is_awaited;        /* another node may be hiding records until this one has compared */
     bool is_foreign;        /* the files were those of another cluster */
@@ -253,6 +253,15 @@ static inline bool
 view_node_is_replaced(const struct view_node *n)
 {
     return n->state == MEMBER_DEAD && !n->in_ring && !n->in_next;
+}
+
+/* True if a node of a saved view is gone for good, or has lost its files or drained since. is: the
+ * same node in the current view, or NULL. */
+static inline bool
+view_node_is_gone(const struct view_node *was, const struct view_node *is)
+{
+    return !is || !is->in_ring || is->info.first_run > was->info.nonce ||
+           (is->state >= MEMBER_DEAD && !is->in_next);
 }
 
 /* True if the node counts as dead only until its data links work. It keeps its links. */

@@ -387,6 +387,22 @@ hider_awaits_self(const struct membership *c, const struct view *v)
     return false;
 }
 
+/* True if most members ran on after this node's stop, and are gone. They may have given its keys to
+ * others, and no node that remains would know. */
+static bool
+later_majority_is_gone(const struct view *v)
+{
+    unsigned members = 0, gone = 0;
+
+    for (const struct view_node *n = v->saved->node; n < v->saved->node + v->saved->count; n++) {
+        const struct view_node *is = view_find_node(v, n->info.id);
+
+        members += n->in_ring;
+        gone += n->serving && view_node_is_gone(n, is);
+    }
+    return 2 * gone > members;
+}
+
 void
 membership_start_instruct(const struct membership *c, struct view *v)
 {
@@ -400,7 +416,7 @@ membership_start_instruct(const struct membership *c, struct view *v)
     r->earlier_until = c->saved->run.hidden_until;
     r->is_awaited = hider_awaits_self(c, v);
     r->is_foreign = s->is_foreign;
-    r->has_lost_place = s->has_lost_place;
+    r->has_lost_place = s->has_lost_place || (r->has_handed_over && later_majority_is_gone(v));
     r->may_lose_place = s->is_drafted || c->ring->draft != 0;
     r->marks = s->has_marked;
     r->awaited = s->awaited;

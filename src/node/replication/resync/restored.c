@@ -37,8 +37,7 @@ successors_of(const struct view *v, struct slice key, uint64_t hash)
 
         if (was->serving && is != &v->node[v->self]) {
             s.count++;
-            s.gone += !is || !is->in_ring || is->info.first_run > was->info.nonce ||
-                      (is->state >= MEMBER_DEAD && !is->in_next);
+            s.gone += view_node_is_gone(was, is);
             s.has_run_on |= is && is->serving && is->info.nonce == was->info.nonce;
         }
     }
