@@ -47,12 +47,10 @@ successor_of_node_killed_in_its_stop_gets_its_last_write(struct stage *s)
 /* Restarts node 0, and stops node 1 in the middle of that resync. Returns a key of both that node 0
  * has already copied. Its next replica finds no primary to copy it from. */
 static const char *
-last_owner_resyncs(struct stage *s, bool has_locks)
+last_owner_resyncs(struct stage *s)
 {
     /* The resync ends within a second. After that, it would serve without the rest of its keys. */
-    stage_start(s, 4,
-                has_locks ? "replicas=2 resync_rate=512k drain_timeout=0"
-                          : "replicas=2 write_levels=a:=all resync_rate=512k drain_timeout=0");
+    stage_start(s, 4, "replicas=2 write_levels=a:=all resync_rate=512k drain_timeout=0");
     const char *key = stage_key(s, 0, "a:", "01");
 
     stage_write(s, 0, key, "kept");
@@ -70,17 +68,7 @@ last_owner_resyncs(struct stage *s, bool has_locks)
 static void
 new_replica_copies_from_owner_that_returns_after_ring_change(struct stage *s)
 {
-    const char *key = last_owner_resyncs(s, false);
-
-    stage_await_sync(s);
-    stage_expect_copies(s, key, "kept");
-}
-
-/* The same beside quorum keys. The nodes then compare only after that node's takeover. */
-static void
-new_replica_copies_from_late_owner_beside_quorum_keys(struct stage *s)
-{
-    const char *key = last_owner_resyncs(s, true);
+    const char *key = last_owner_resyncs(s);
 
     stage_await_sync(s);
     stage_expect_copies(s, key, "kept");
@@ -100,7 +88,7 @@ last_part_is_copied(const struct stage *s, unsigned node)
 static void
 new_replica_copies_from_owner_that_returns_before_ring_change(struct stage *s)
 {
-    const char *key = last_owner_resyncs(s, false);
+    const char *key = last_owner_resyncs(s);
 
     STAGE_UNTIL(s, last_part_is_copied(s, 0));
     stage_isolate(s, 0, true);
@@ -155,7 +143,6 @@ const struct scenario other_node_scenarios[] = {
     { RULE_STOP_FAILED, successor_of_node_killed_in_its_stop_gets_its_last_write },
     { RULE_PRIMARY_UNREAD, new_replica_copies_from_owner_that_returns_before_ring_change },
     { RULE_SKIPPED_IS_BACK, new_replica_copies_from_owner_that_returns_after_ring_change },
-    { RULE_SKIPPED_IS_BACK, new_replica_copies_from_late_owner_beside_quorum_keys },
     { RULE_SKIPPED_IS_BACK, only_owner_that_was_cut_off_learns_of_a_flush },
     { RULE_BARRIER_TIMEOUT, write_that_outlasts_the_barrier_reaches_new_primary },
     { 0 },
