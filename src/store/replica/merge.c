@@ -186,6 +186,9 @@ txn_merge(struct store_txn *t, struct store_record *r)
         explain_note_record(t->ctx, t->hash, r);
     }
     if (is_stored) {
+        if (!held && !r->tombstone) {
+            removals_on_stored(&t->ctx->store->removals, t->hash, r->version, r->touches);
+        }
         return ret;
     }
     /* Older versions must neither stay visible nor return. */

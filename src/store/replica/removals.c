@@ -35,6 +35,7 @@ struct removals_bucket {
     uint32_t count;
     uint32_t learned;      /* bit i: is_learned of entry i */
     uint32_t at_one;       /* bit i: entry i has the digest */
+    uint32_t restored;     /* bit i: see removals_on_stored() */
     uint32_t digest;       /* of the levels that SET_STRICT follows; 0: that is not in use */
     uint8_t current[SETS]; /* the filter that takes new keys */
     uint64_t hash[EXACT], version[EXACT];
@@ -280,6 +281,7 @@ entry_set(struct removals_bucket *b, unsigned i, const struct removal_note *key)
 {
     b->learned = (b->learned & ~(1u << i)) | (uint32_t)key->is_learned << i;
     b->at_one = (b->at_one & ~(1u << i)) | (uint32_t)(key->digest == b->digest) << i;
+    b->restored &= ~(1u << i);
     b->touches[i] = key->touches;
     b->hash[i] = key->hash;
     b->version[i] = key->version;
@@ -343,8 +345,13 @@ entries_add(struct removals *r, struct removals_bucket *b, const struct removal_
     }
     i = 0;
     if (entry_earliest(b, &i) < change_version(key->version, key->touches)) {
+        bool is_needless = (b->restored >> i & 1) != 0;
+
         out = entry_get(b, i);
         entry_set(b, i, key);
+        if (is_needless) {
+            return;
+        }
     }
     word = word_of_key(out.hash);
     word.is_learned = out.is_learned;
@@ -462,6 +469,23 @@ removals_add(struct removals *r, const struct removal_note *note, uint64_t now)
     }
 }
 
+void
+removals_on_stored(struct removals *r, uint64_t hash, uint64_t version, uint32_t touches)
+{
+    if (r->count == 0 || load(&r->newest[removals_part(hash)]) < version) {
+        return;
+    }
+    struct removals_bucket *b = bucket_of(r, hash);
+
+    spin_lock(&b->lock);
+    unsigned i = entry_find(b, hash);
+
+    if (i < b->count && b->version[i] == version && b->touches[i] <= touches) {
+        b->restored |= 1u << i;
+    }
+    spin_unlock(&b->lock);
+}
+
 static uint64_t
 floor_of(const struct removals *r, unsigned part)
 {
@@ -576,7 +600,8 @@ bucket_read(struct removals *r, struct removals_bucket *b, struct store_removals
         ret->count = ret->count > 1 ? ret->count : 0;
     }
     for (unsigned i = 0; i < b->count; i++) {
-        if (!version_forget(r, touch_last_change(b->version[i], b->touches[i], UINT64_MAX))) {
+        if ((b->restored >> i & 1) == 0 &&
+            !version_forget(r, touch_last_change(b->version[i], b->touches[i], UINT64_MAX))) {
             ret->note[ret->count++] = entry_get(b, i);
         }
     }

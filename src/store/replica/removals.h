@@ -77,6 +77,10 @@ void removals_fini(struct removals *r);
 void removals_clear(struct removals *r);
 /* Takes a note; ignores one that is malformed.  now is the current version. */
 void removals_add(struct removals *r, const struct removal_note *note, uint64_t now);
+/* Tells that the store has a record again, as when a replica fetches the value of a touch.  A note
+ * on that version then neither enters a filter nor is read: it would cast doubt on this very
+ * record. The record's next removal is noted anew. */
+void removals_on_stored(struct removals *r, uint64_t hash, uint64_t version, uint32_t touches);
 struct removals_match removals_find(struct removals *r, struct slice key, uint64_t hash);
 /* True if over 1 % of the keys in that hash's bucket are in doubt at that version by chance. */
 bool removals_are_crowded(struct removals *r, uint64_t hash, uint64_t version);

@@ -367,6 +367,52 @@ Test(removals, recent_touch_of_an_old_value_casts_no_doubt_on_that_value)
     engine_fini(&e);
 }
 
+/* Returns the verdict of a node that learns the notes of e, and then many later ones. */
+static enum store_merged
+verdict_after_flood(struct engine *e, const struct store_record *r)
+{
+    struct engine next;
+    char text[32];
+
+    begin(&next, 32);
+    transfer(e, &next, false);
+    for (uint64_t n = 0; n < 20000; n++) {
+        struct removal_note note = { .kind = REMOVAL_NOTE_KEY,
+                                     .hash = store_hash(key_of(text, "other", n)),
+                                     .version = r->as_of + n };
+
+        store_learn_removal(next.ctx, &note);
+    }
+    enum store_merged verdict = store_decide_handoff(next.ctx, r);
+
+    engine_fini(&next);
+    return verdict;
+}
+
+Test(removals, touch_casts_no_doubt_once_its_value_is_fetched)
+{
+    for (int is_flooded = 0; is_flooded <= 1; is_flooded++) {
+        struct engine e;
+
+        begin(&e, 32);
+        struct store_record r = {
+            .key = SLICE("k"), .value = SLICE("v"), .version = now(&e) - 60 * SECOND, .touches = 1
+        };
+        struct store_record offer = r;
+
+        offer.as_of = r.version + 20 * SECOND;
+        cr_assert(store_drop_record(e.ctx, &r, STORE_DROP_UNSTORED));
+        cr_expect_eq(verdict_after_flood(&e, &offer), STORE_PURGED, "the value has yet to come");
+        cr_assert_eq(store_merge(e.ctx, &r), STORE_MERGED);
+        remove_many(&e, "later", is_flooded ? 20000 : 0, offer.as_of);
+        cr_expect_eq(verdict_after_flood(&e, &offer), STORE_MISSING, "flooded: %d", is_flooded);
+        cr_assert(store_drop_record(e.ctx, &r, STORE_DROP_ENDED));
+        offer.touches = 0;
+        cr_expect_eq(verdict_after_flood(&e, &offer), STORE_PURGED, "it has left the store again");
+        engine_fini(&e);
+    }
+}
+
 Test(removals, record_that_arrives_expired_by_a_touch_outdates_the_untouched_one)
 {
     struct engine e;
