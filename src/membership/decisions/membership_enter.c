@@ -99,13 +99,26 @@ bit_announce(struct membership *c, uint32_t bit, bool on)
     }
 }
 
-/* True if most owners of each quorum key serve, or this node has all writes of its own ones. */
+/* True if this node serves beside most owners of each quorum key. After an outage, the ring may
+ * still name owners that have not run since. */
+static bool
+serves_with_majority(const struct view *v)
+{
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        if (n->serving && n->state >= MEMBER_DEAD) {
+            return false;
+        }
+    }
+    return view_is_serving(v) && !view_quorum_lacks_majority(v);
+}
+
 static bool
 emptiness_ends(const struct view *v)
 {
+    bool has_all_writes = v->quorum.complete_until == INT64_MAX;
+
     return view_quorum_orphaned_count(v) == 0 &&
-           (!v->quorum.is_used || v->quorum.complete_until == INT64_MAX ||
-            !view_quorum_lacks_majority(v));
+           (!v->quorum.is_used || has_all_writes || serves_with_majority(v));
 }
 
 /* A node without files or without a place has none of the quorum keys at first. Meanwhile it must

@@ -1124,6 +1124,24 @@ Test(membership_stopped, empty_node_that_starts_first_joins_the_saved_ring_and_g
     cr_expect(eq(u64, world.node[0].view->quorum.ring.cluster, cluster_id));
 }
 
+/* The saved rings still name nodes 3 and 4 as primaries, so most owners seem to serve at first. */
+Test(membership_stopped, empty_node_counts_as_empty_until_it_has_copied_from_most_owners)
+{
+    cluster_with_disks(5, "3", "quorum", true);
+    replace_late();
+    stop_in_turn(0, 5, SEC);
+    world.node[2].facts.len = world.node[2].votes.len = 0;
+    for (int i = 0; i < 3; i++) {
+        start_with_all_seeds(i);
+        pass(3200 * MSEC);
+    }
+    pass(20 * SEC);
+    cr_expect(ne(u32, shown(1, 2)->info.ring_ops & CLUSTER_EMPTY, 0));
+    start_with_all_seeds(3);
+    pass(20 * SEC);
+    cr_expect(refuses_locks(1), "of some keys, only node 4 has the latest locks");
+}
+
 /* Node 0 is the only seed, so it cannot tell its empty start from that of a new cluster. */
 Test(membership_stopped, empty_sole_seed_joins_the_saved_ring_whose_nodes_hide_their_records)
 {
