@@ -28,7 +28,8 @@ def refused_node_is_critical_and_all_name_the_setting():
                                  ("cluster_name", {"cluster_name": "other"}),
                                  ("cluster_keys", {"cluster_keys": ""})):
             ports = free_ports(3)
-            with Cluster(0, wait=False, cluster_keys=good,
+            # A node calls a dead member at random. With the profile "wan" that can take minutes.
+            with Cluster(0, wait=False, cluster_keys=good, gossip_profile="lan",
                          join=",".join(f"127.0.0.1:{port}" for port in ports)) as c:
                 for port in ports[:2]:
                     c.add(cluster_port=port)
