@@ -401,7 +401,8 @@ void store_lock_value(struct store_txn *t);
 bool store_reshape(struct store_txn *t, struct slice value, uint32_t layout);
 /* Unlinks the key's item or tombstone; leaves no tombstone. */
 void store_forget(struct store_txn *t);
-/* The same for another cause than KEY_FATE_DROPPED; KEY_FATE_NONE: the caller notes it. */
+/* The same if the caller notes the removal, or another node answers for the record. With the cause
+ * KEY_FATE_NONE, the caller notes that too. */
 void store_forget_as(struct store_txn *t, enum key_fate_kind cause);
 
 /* explain.c: each of these notes why a locked key goes */

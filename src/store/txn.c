@@ -330,6 +330,7 @@ store_link(struct store_txn *t, struct item *it, const struct store_record *r)
 void
 store_forget(struct store_txn *t)
 {
+    removals_on_dropped(&t->ctx->store->removals, t->hash);
     store_forget_as(t, KEY_FATE_DROPPED);
 }
 

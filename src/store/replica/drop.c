@@ -44,7 +44,7 @@ txn_hand_off(struct store_txn *t, const struct store_record *r)
     if (t->raw == NULL || !raw_must_go(t, r, STORE_DROP_HANDED_OFF)) {
         return false;
     }
-    store_forget(t);
+    store_forget_as(t, KEY_FATE_DROPPED); /* the value lives on, so no note may doubt it */
     if (log->count > logged) {
         log->gone[logged].is_learned = true;
     }

@@ -287,6 +287,12 @@ entry_set(struct removals_bucket *b, unsigned i, const struct removal_note *key)
     b->version[i] = key->version;
 }
 
+static bool
+entry_is_needless(const struct removals_bucket *b, unsigned i)
+{
+    return (b->restored >> i & 1) != 0;
+}
+
 /* Returns b->count if the key has no entry. */
 static unsigned
 entry_find(const struct removals_bucket *b, uint64_t hash)
@@ -333,8 +339,9 @@ entries_add(struct removals *r, struct removals_bucket *b, const struct removal_
         struct removal_note held = entry_get(b, i);
 
         /* Of two equal notes, this node's own counts: a repair ignores learned doubts. */
-        if (key->is_learned ? removal_note_outdates(key, held.version, held.touches)
-                            : !removal_note_outdates(&held, key->version, key->touches)) {
+        if (key->is_learned && !entry_is_needless(b, i)
+                ? removal_note_outdates(key, held.version, held.touches)
+                : !removal_note_outdates(&held, key->version, key->touches)) {
             entry_set(b, i, key);
         }
         return;
@@ -345,7 +352,7 @@ entries_add(struct removals *r, struct removals_bucket *b, const struct removal_
     }
     i = 0;
     if (entry_earliest(b, &i) < change_version(key->version, key->touches)) {
-        bool is_needless = (b->restored >> i & 1) != 0;
+        bool is_needless = entry_is_needless(b, i);
 
         out = entry_get(b, i);
         entry_set(b, i, key);
@@ -486,6 +493,21 @@ removals_on_stored(struct removals *r, uint64_t hash, uint64_t version, uint32_t
     spin_unlock(&b->lock);
 }
 
+void
+removals_on_dropped(struct removals *r, uint64_t hash)
+{
+    if (r->count == 0) {
+        return;
+    }
+    struct removals_bucket *b = bucket_of(r, hash);
+
+    spin_lock(&b->lock);
+    unsigned i = entry_find(b, hash);
+
+    b->restored &= i < b->count ? ~(1u << i) : ~0u;
+    spin_unlock(&b->lock);
+}
+
 static uint64_t
 floor_of(const struct removals *r, unsigned part)
 {
@@ -600,7 +622,7 @@ bucket_read(struct removals *r, struct removals_bucket *b, struct store_removals
         ret->count = ret->count > 1 ? ret->count : 0;
     }
     for (unsigned i = 0; i < b->count; i++) {
-        if ((b->restored >> i & 1) == 0 &&
+        if (!entry_is_needless(b, i) &&
             !version_forget(r, touch_last_change(b->version[i], b->touches[i], UINT64_MAX))) {
             ret->note[ret->count++] = entry_get(b, i);
         }

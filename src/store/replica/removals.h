@@ -78,9 +78,11 @@ void removals_clear(struct removals *r);
 /* Takes a note; ignores one that is malformed.  now is the current version. */
 void removals_add(struct removals *r, const struct removal_note *note, uint64_t now);
 /* Tells that the store has a record again, as when a replica fetches the value of a touch.  A note
- * on that version then neither enters a filter nor is read: it would cast doubt on this very
- * record. The record's next removal is noted anew. */
+ * on that version then neither enters a filter nor is read: it would cast doubt on that record.
+ * This lasts until the key's next note, or until removals_on_dropped(). */
 void removals_on_stored(struct removals *r, uint64_t hash, uint64_t version, uint32_t touches);
+/* Tells that the key's record leaves the store without a note, so that its earlier one counts. */
+void removals_on_dropped(struct removals *r, uint64_t hash);
 struct removals_match removals_find(struct removals *r, struct slice key, uint64_t hash);
 /* True if over 1 % of the keys in that hash's bucket are in doubt at that version by chance. */
 bool removals_are_crowded(struct removals *r, uint64_t hash, uint64_t version);

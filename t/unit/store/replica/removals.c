@@ -413,6 +413,22 @@ Test(removals, touch_casts_no_doubt_once_its_value_is_fetched)
     }
 }
 
+/* A recovery evicts a value, loads it again from the log, and sweeps it out without a note. */
+Test(removals, note_counts_again_once_the_fetched_value_is_dropped)
+{
+    struct engine e;
+
+    begin(&e, 32);
+    struct store_record r = { .key = SLICE("k"), .value = SLICE("v"), .version = now(&e) - SECOND };
+    struct store_record older = { .key = r.key, .version = 1, .as_of = r.version };
+
+    cr_assert(store_drop_record(e.ctx, &r, STORE_DROP_ENDED));
+    cr_assert_eq(store_merge(e.ctx, &r), STORE_MERGED);
+    cr_assert(store_drop_foreign(e.ctx, r.key, store_hash(r.key), r.version));
+    cr_expect_eq(verdict_after_flood(&e, &older), STORE_PURGED);
+    engine_fini(&e);
+}
+
 Test(removals, record_that_arrives_expired_by_a_touch_outdates_the_untouched_one)
 {
     struct engine e;
