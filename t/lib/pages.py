@@ -13,6 +13,8 @@ from server import PROGRAM
 TOP = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
 PATIENCE = 200  # seconds for a script
+# A copy prints such a line every few seconds, so a slow machine adds some to any example.
+PROGRESS = re.compile(r"^\d+ .*keys.*, [\d.]+ MiB in \d+ s, \d+ failed\n", re.M)
 
 
 def section(text, title):
@@ -66,4 +68,4 @@ def check(folder, session, setup=""):
     tap.is_((before, len(outputs)), ("", len(steps)), "the session runs to its end")
     for (command, want), got in zip(steps, outputs):
         pattern = ".+".join(map(re.escape, want.rstrip("\n").split("...")))
-        tap.ok(re.fullmatch(pattern, got.rstrip("\n")), command, got)
+        tap.ok(re.fullmatch(pattern, PROGRESS.sub("", got).rstrip("\n")), command, got)
