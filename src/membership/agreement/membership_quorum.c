@@ -244,7 +244,8 @@ self_is_settled(const struct membership *c)
 }
 
 /* True if this node takes over in v, and has copied all its keys from nodes that have every
- * acknowledged write. It then has them too, even if it never saw most of their owners serve. */
+ * acknowledged write. It then has them too, even if it never saw most of their owners serve.
+ * A source that hides records counts: it says if it refuses keys for that reason. */
 static bool
 self_inherits(const struct membership *c, const struct view *v)
 {
@@ -253,7 +254,7 @@ self_inherits(const struct membership *c, const struct view *v)
     bool has_copied = c->anti_entropy->copied && c->anti_entropy->caught_up && self_is_settled(c);
 
     for (const struct view_node *n = before->node; n < before->node + before->count; n++) {
-        if (n->serving && (n->info.ring_ops & (CLUSTER_HIDES | CLUSTER_EMPTY)) != 0) {
+        if (n->serving && (n->info.ring_ops & CLUSTER_EMPTY) != 0) {
             return false;
         }
     }

@@ -521,9 +521,10 @@ Test(membership_stopped, new_node_has_the_quorum_keys_that_it_copied_from_their_
     cr_expect(zero(uint, orphans_after_copy(false)));
 }
 
-Test(membership_stopped, new_node_doubts_the_quorum_keys_that_their_last_owner_may_hide)
+/* The owner may hide values at all until an absent node returns, which may be never. */
+Test(membership_stopped, new_node_has_the_quorum_keys_of_an_owner_that_hides_but_refuses_none)
 {
-    cr_expect(not(zero(uint, orphans_after_copy(true))));
+    cr_expect(zero(uint, orphans_after_copy(true)));
 }
 
 Test(membership_stopped, node_that_misses_the_start_of_a_full_cluster_is_replaced_in_time)
