@@ -80,8 +80,9 @@ applied_view_update(struct peers *p)
 
 /* The links of the previous view, sorted by node id like every view. */
 struct before {
+    const struct view *view;
     struct link **at;
-    unsigned      count, next;
+    unsigned count, next;
 };
 
 static struct link *
@@ -109,13 +110,25 @@ start_note(struct peers *p, usec_t now)
     }
 }
 
+/* True if a live node is a new process. A dead one that was only cut off may have lost its link. */
+static bool
+node_has_started(const struct view_node *n, const struct link *l, const struct view *before)
+{
+    if (l) {
+        return l->expected != n->info.nonce;
+    }
+    const struct view_node *was = view_find_node(before, n->info.id);
+
+    return !was || was->state != MEMBER_DEAD || was->info.nonce != n->info.nonce;
+}
+
 /* Finds or creates the link to a node of the view. */
 static struct link *
 peers_link(struct peers *p, const struct view_node *n, struct before *was, usec_t now)
 {
     struct link *l = before_find(was, n->info.id);
 
-    if (was->count > 0 && n->state < MEMBER_DEAD && (!l || l->expected != n->info.nonce)) {
+    if (was->count > 0 && n->state < MEMBER_DEAD && node_has_started(n, l, was->view)) {
         start_note(p, now);
     }
     if (l && memcmp(&l->addr, &n->info.addr, sizeof l->addr) != 0) {
@@ -154,9 +167,9 @@ node_needs_link(const struct view_node *n)
 
 /* Rebuilds p->at for the view, and creates links to new nodes. */
 static void
-links_index(struct peers *p, const struct view *v, usec_t now)
+links_index(struct peers *p, const struct view *v, const struct view *before, usec_t now)
 {
-    struct before was = { .at = p->at, .count = p->at_count };
+    struct before was = { .view = before, .at = p->at, .count = p->at_count };
 
     p->at = calloc(v->count, sizeof p->at[0]);
     p->at_count = p->at ? v->count : 0;
@@ -258,9 +271,9 @@ ring_follow(struct peers *p, const struct view *v, usec_t now)
 }
 
 void
-peers_view(struct peers *p, const struct view *v, usec_t now)
+peers_view(struct peers *p, const struct view *v, const struct view *before, usec_t now)
 {
-    links_index(p, v, now);
+    links_index(p, v, before, now);
     links_reconnect(p, v, now);
     if (v->is_gateway) {
         link_gateway_view(p, v, now);

@@ -158,8 +158,8 @@ struct peers *peers_new(struct worker *w, const struct link_ops *ops, uint64_t s
 void peers_free(struct peers *p);
 
 /* Applies a new view, for worker_turn(). Creates links to new nodes. Links to removed nodes
- * report link_is_over() and are freed by link_down(). */
-void peers_view(struct peers *p, const struct view *v, usec_t now);
+ * report link_is_over() and are freed by link_down(). before is NULL for the first view. */
+void peers_view(struct peers *p, const struct view *v, const struct view *before, usec_t now);
 
 /* -- for the driver ---------------------------------------------------------------------------- */
 

@@ -52,6 +52,8 @@ worker_adopt(struct worker *w)
     if (view_is_serving(v) && (v->orphans || (w->view && w->view->orphans))) {
         store_note_lost_removals(w->node->store, w->now);
     }
+    const struct view *before = w->view; /* valid until view_seen moves on */
+
     w->view = v;
     w->replicates = w->admits = true;
     if (w->flash && view_is_serving(v) && v->copies == 0) {
@@ -60,7 +62,7 @@ worker_adopt(struct worker *w)
     copy_keep_attach(w, v);
     atomic_store_explicit(&w->copied, 0, memory_order_relaxed); /* until resync has checked this
                                                                    view */
-    peers_view(w->peers, v, w->now);
+    peers_view(w->peers, v, before, w->now);
     PROBE(view, w->index, v->number, v->count);
     atomic_store_explicit(&w->view_seen, v->number, memory_order_release);
 }

@@ -257,7 +257,7 @@ user_awaits_delete(const struct run *r, const struct user *u)
 
 /* A delete has no timeout while its link is congested (node/forward/overload.h), and neither have
  * the commands that travel in its frame. No command has one for up to 14 s while its node hears no
- * other one (node/peer/network_pause.h), or has just met a member (node/peer/start_wait.h).
+ * other one (node/peer/network_pause.h).
  * So their time counts from the end of that. */
 static void
 look_at_user(struct run *r, struct user *u, usec_t patience)
@@ -269,7 +269,7 @@ look_at_user(struct run *r, struct user *u, usec_t patience)
     }
     uint32_t number = u->ask[u->first].first;
 
-    if ((host_holds_commands(u->via) && now - since < 15 * USEC_PER_SEC) ||
+    if ((host_is_in_pause(u->via) && now - since < 15 * USEC_PER_SEC) ||
         (user_awaits_delete(r, u) && host_has_congested_link(u->via))) {
         u->kept_at = now;
     }

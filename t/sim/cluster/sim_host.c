@@ -13,7 +13,6 @@
 #include "node/node_setup.h"
 #include "node/peer/link.h"
 #include "node/peer/peers.h"
-#include "node/peer/start_wait.h"
 #include "node/session/session.h"
 #include "node/session/worker_turn.h"
 #include "sim_conn.h"
@@ -628,14 +627,10 @@ host_has_congested_link(const struct host *h)
 }
 
 bool
-host_holds_commands(const struct host *h)
+host_is_in_pause(const struct host *h)
 {
     for (unsigned i = 0; i < h->worker_count; i++) {
-        const struct peers *p = h->node->workers[i]->peers;
-
-        if (network_pause_holds(p) ||
-            (start_wait_lasts(p) &&
-             (p->retrying || worker_first_blocked(p->worker, BLOCKED_VIEW)))) {
+        if (network_pause_holds(h->node->workers[i]->peers)) {
             return true;
         }
     }

@@ -195,8 +195,8 @@ uint64_t host_nonce(const struct host *h);
 int64_t host_metric(struct host *h, enum metric id);
 /* True if a link of the node is congested: link_is_congested(). */
 bool host_has_congested_link(const struct host *h);
-/* True if a worker holds commands in a pause of the network, or just after a member has started. */
-bool host_holds_commands(const struct host *h);
+/* True if a worker holds its commands: network_pause_holds(). */
+bool host_is_in_pause(const struct host *h);
 /* Checks the queue limits. Returns a description of a violation, or NULL. */
 const char *host_bounds(struct host *h);
 /* Describes a resource still allocated after all clients have left, or returns NULL. */

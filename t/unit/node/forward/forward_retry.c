@@ -121,9 +121,9 @@ Test(forward_retry, a_command_whose_node_dies_is_answered_by_the_next)
     }
 }
 
-/* Node 0 has served alone. Then node 2 starts, and the ring names the absent node 1 again. */
+/* Node 0 has served alone. Then node 2 returns, and the ring names the absent node 1 again. */
 static void
-start_beside_an_absent_primary(void)
+return_beside_an_absent_primary(bool has_stopped)
 {
     end();
     mesh_init(&m, 3, (const char *const[]){ NULL });
@@ -132,18 +132,20 @@ start_beside_an_absent_primary(void)
     mesh_key(&m, 1, "k", 0, key);
     mesh_client(&m, 0, &d);
     kill_it();
-    m.dead[1] = m.dead[2] = m.has_left[2] = true;
+    m.dead[1] = m.dead[2] = true;
+    m.has_left[2] = has_stopped;
     depose_it();
+    mesh_view(&m, 0, (const bool[MESH_MAX]){ true, true, has_stopped });
     pass(2 * USEC_PER_SEC);
     m.dead[2] = m.has_left[2] = false;
     m.place[1] = RING_UP;
     mesh_settle(&m);
-    EXPECT_TEXT(say("set", " 0 0 1\r\nx\r\n"), "", "it waits");
+    (void)say("set", " 0 0 1\r\nx\r\n");
 }
 
 Test(forward_retry, command_waits_beyond_peer_timeout_for_the_failover_after_a_start)
 {
-    start_beside_an_absent_primary();
+    return_beside_an_absent_primary(true);
     pass(3 * USEC_PER_SEC);
     EXPECT_TEXT(answer(), "", "it still waits");
     depose_it();
@@ -152,14 +154,21 @@ Test(forward_retry, command_waits_beyond_peer_timeout_for_the_failover_after_a_s
 
 Test(forward_retry, wait_after_a_start_ends_without_a_failover)
 {
-    start_beside_an_absent_primary();
+    return_beside_an_absent_primary(true);
     pass((START_SECONDS + 1) * USEC_PER_SEC);
+    EXPECT_TEXT(answer(), "SERVER_ERROR the owner of the key is not reachable\r\n", "it fails");
+}
+
+Test(forward_retry, return_of_a_replaced_node_from_a_split_is_no_start)
+{
+    return_beside_an_absent_primary(false);
+    pass(3 * USEC_PER_SEC);
     EXPECT_TEXT(answer(), "SERVER_ERROR the owner of the key is not reachable\r\n", "it fails");
 }
 
 Test(forward_retry, node_that_keeps_restarting_does_not_hold_a_command_for_ever)
 {
-    start_beside_an_absent_primary();
+    return_beside_an_absent_primary(true);
     for (unsigned i = 0; i < 2 * START_SECONDS; i++) {
         m.dead[2] = m.has_left[2] = i % 2 == 0;
         mesh_settle(&m);
