@@ -35,7 +35,7 @@ struct removals_bucket {
     uint32_t count;
     uint32_t learned;      /* bit i: is_learned of entry i */
     uint32_t at_one;       /* bit i: entry i has the digest */
-    uint32_t restored;     /* bit i: see removals_on_stored() */
+    uint32_t needless;     /* bit i: see removals_on_stored() */
     uint32_t digest;       /* of the levels that SET_STRICT follows; 0: that is not in use */
     uint8_t current[SETS]; /* the filter that takes new keys */
     uint64_t hash[EXACT], version[EXACT];
@@ -281,7 +281,7 @@ entry_set(struct removals_bucket *b, unsigned i, const struct removal_note *key)
 {
     b->learned = (b->learned & ~(1u << i)) | (uint32_t)key->is_learned << i;
     b->at_one = (b->at_one & ~(1u << i)) | (uint32_t)(key->digest == b->digest) << i;
-    b->restored &= ~(1u << i);
+    b->needless &= ~(1u << i);
     b->touches[i] = key->touches;
     b->hash[i] = key->hash;
     b->version[i] = key->version;
@@ -290,7 +290,7 @@ entry_set(struct removals_bucket *b, unsigned i, const struct removal_note *key)
 static bool
 entry_is_needless(const struct removals_bucket *b, unsigned i)
 {
-    return (b->restored >> i & 1) != 0;
+    return (b->needless >> i & 1) != 0;
 }
 
 /* Returns b->count if the key has no entry. */
@@ -338,7 +338,8 @@ entries_add(struct removals *r, struct removals_bucket *b, const struct removal_
     if (i < b->count) {
         struct removal_note held = entry_get(b, i);
 
-        /* Of two equal notes, this node's own counts: a repair ignores learned doubts. */
+        /* Of two equal notes, this node's own counts: a repair ignores learned doubts. But a
+         * needless one gives way, because the other node has removed the record. */
         if (key->is_learned && !entry_is_needless(b, i)
                 ? removal_note_outdates(key, held.version, held.touches)
                 : !removal_note_outdates(&held, key->version, key->touches)) {
@@ -488,7 +489,7 @@ removals_on_stored(struct removals *r, uint64_t hash, uint64_t version, uint32_t
     unsigned i = entry_find(b, hash);
 
     if (i < b->count && b->version[i] == version && b->touches[i] <= touches) {
-        b->restored |= 1u << i;
+        b->needless |= 1u << i;
     }
     spin_unlock(&b->lock);
 }
@@ -504,7 +505,7 @@ removals_on_dropped(struct removals *r, uint64_t hash)
     spin_lock(&b->lock);
     unsigned i = entry_find(b, hash);
 
-    b->restored &= i < b->count ? ~(1u << i) : ~0u;
+    b->needless &= i < b->count ? ~(1u << i) : ~0u;
     spin_unlock(&b->lock);
 }
 

@@ -413,6 +413,27 @@ Test(removals, touch_casts_no_doubt_once_its_value_is_fetched)
     }
 }
 
+Test(removals, needless_note_outlasts_a_handoff_but_gives_way_to_an_equal_learned_one)
+{
+    struct engine e;
+
+    begin(&e, 32);
+    struct store_record r = { .key = SLICE("k"), .value = SLICE("v"), .version = now(&e) - SECOND };
+    struct store_record older = { .key = r.key, .version = 1, .as_of = r.version };
+    struct removal_note same = { .kind = REMOVAL_NOTE_KEY,
+                                 .hash = store_hash(r.key),
+                                 .version = r.version };
+
+    cr_assert(store_drop_record(e.ctx, &r, STORE_DROP_ENDED));
+    cr_assert_eq(store_merge(e.ctx, &r), STORE_MERGED);
+    cr_assert(store_mark_unverified(e.ctx, r.key, same.hash, UINT64_MAX));
+    cr_assert(store_drop_record(e.ctx, &r, STORE_DROP_HANDED_OFF));
+    cr_expect_eq(verdict_after_flood(&e, &older), STORE_MISSING);
+    store_learn_removal(e.ctx, &same);
+    cr_expect_eq(verdict_after_flood(&e, &older), STORE_PURGED);
+    engine_fini(&e);
+}
+
 /* A recovery evicts a value, loads it again from the log, and sweeps it out without a note. */
 Test(removals, note_counts_again_once_the_fetched_value_is_dropped)
 {
