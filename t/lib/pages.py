@@ -14,7 +14,7 @@ TOP = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
 PATIENCE = 200  # seconds for a script
 # A copy prints such a line every few seconds, so a slow machine adds some to any example.
-PROGRESS = re.compile(r"^\d+ .*keys.*, [\d.]+ MiB in \d+ s, \d+ failed\n", re.M)
+PROGRESS = re.compile(r"^\d+ .*keys.*, [\d.]+ MiB in \d+ s, 0 failed\n", re.M)
 
 
 def section(text, title):
