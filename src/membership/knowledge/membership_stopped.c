@@ -376,12 +376,20 @@ membership_stopped_yields_to_locks(const struct membership *c)
     return locks_prevail_at(c, true) <= c->swim_now;
 }
 
-usec_t
-membership_stopped_replaced_at(const struct membership *c, usec_t regular)
+/* True if at least half of the nodes go on. */
+static bool
+stopped_may_be_replaced(const struct membership *c)
 {
     struct census n = census_take(c);
 
-    return 2 * n.staying < n.placed ? INT64_MAX : num_min_i64(locks_prevail_at(c, false), regular);
+    return 2 * n.staying >= n.placed;
+}
+
+usec_t
+membership_stopped_replaced_at(const struct membership *c, usec_t regular)
+{
+    return stopped_may_be_replaced(c) ? num_min_i64(locks_prevail_at(c, false), regular)
+                                      : INT64_MAX;
 }
 
 /* True if their memory holds that pool beside all smaller ones above level one. */
@@ -419,7 +427,7 @@ membership_stopped_instruct(const struct membership *c, struct view *v)
         !v->fallback || !write_level_may_exceed_one(c->settings)) {
         return;
     }
-    struct census n = census_take(c);
+    bool is_replaced_later = stopped_may_be_replaced(c);
     double growth = orphans_growth_of(v);
     bool all_fit = memory_suffices(c, growth, false);
 
@@ -430,12 +438,11 @@ membership_stopped_instruct(const struct membership *c, struct view *v)
         struct store_pool_stats p = store_pool_stats(c->node->store, id);
         bool fits = !pool_outgrows_reserve(&p, growth) && (all_fit || p.reserve_bytes > 0);
 
-        /* If most nodes go on, they get these keys anyway when they replace this one. */
+        /* Nodes that are enough to replace this one get these keys anyway. */
         if (!pools_is_at_one(pools, id)) {
-            parting_add(
-                &v->parting, id,
-                fits || p.items == 0 ||
-                    (2 * n.staying > n.placed && pool_is_small(c, pools, p.memory_bytes, growth)));
+            parting_add(&v->parting, id,
+                        fits || p.items == 0 ||
+                            (is_replaced_later && pool_is_small(c, pools, p.memory_bytes, growth)));
         }
     }
 }
