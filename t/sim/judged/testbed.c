@@ -516,9 +516,11 @@ testbed_mend(struct testbed *t, const struct episode *e)
             host_stall_disk(h, false);
         } else if (!h->running) {
             bool has_drained = e->failure == FAILURE_DRAIN || e->failure == FAILURE_DEVICE_DRAIN;
+            unsigned self = 1U << h->index;
+            bool lacks_seeds = h->seed_set != self && (h->seed_set & e->members & ~self) == 0;
 
             /* Like a new machine, it finds the cluster only by its seeds. */
-            h->seed_set = has_drained && (h->seed_set & e->members) == 0 ? e->seeds : h->seed_set;
+            h->seed_set = has_drained && lacks_seeds ? e->seeds : h->seed_set;
             t->paths.site[h->index].has_wrong_keys = e->has_wrong_keys;
             host_start(h);
         }
