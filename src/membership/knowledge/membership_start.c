@@ -388,7 +388,7 @@ hider_awaits_self(const struct membership *c, const struct view *v)
 }
 
 /* True if most members ran on after this node's stop, and are gone. They may have given its keys to
- * others, and no node that remains would know. */
+ * others, and no node that remains would know. One that has only dropped records has its votes. */
 static bool
 later_majority_is_gone(const struct view *v)
 {
@@ -396,9 +396,11 @@ later_majority_is_gone(const struct view *v)
 
     for (const struct view_node *n = v->saved->node; n < v->saved->node + v->saved->count; n++) {
         const struct view_node *is = view_find_node(v, n->info.id);
+        bool has_votes = is && is->in_ring && is->state < MEMBER_DEAD && is->info.voter_run != 0 &&
+                         is->info.voter_run <= n->info.nonce;
 
         members += n->in_ring;
-        gone += n->serving && view_node_is_gone(n, is);
+        gone += n->serving && view_node_is_gone(n, is) && !has_votes;
     }
     return 2 * gone > members;
 }

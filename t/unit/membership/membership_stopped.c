@@ -1012,6 +1012,40 @@ Test(membership_stopped, early_node_drops_its_records_if_a_later_node_has_droppe
     cr_expect(second_node_drops_its_records(false));
 }
 
+/* Five nodes stop in turn, and the last ones lose their files. Returns true if node 1 then fears
+ * that its quorum keys have had other owners. */
+static bool
+second_node_doubts_its_place(int wiped)
+{
+    bool doubts = false;
+
+    cluster_with_disks(5, "3", "quorum", true);
+    replace_late();
+    stop_in_turn(0, 5, 0);
+    for (int i = 0; i < 5; i++) {
+        if (i >= 5 - wiped) {
+            world.node[i].facts.len = world.node[i].votes.len = 0;
+        }
+        start_with_all_seeds(i);
+    }
+    for (int i = 0; i < 20000; i++) {
+        pass(MSEC);
+        doubts |= drops(1) && world.node[1].view->restored.has_lost_place;
+    }
+    return doubts;
+}
+
+/* The two nodes between drop their values at all, but know every ring. */
+Test(membership_stopped, early_node_trusts_its_place_if_one_later_node_has_lost_its_files)
+{
+    cr_expect(not(second_node_doubts_its_place(1)));
+}
+
+Test(membership_stopped, early_node_doubts_its_place_if_a_later_majority_has_lost_its_files)
+{
+    cr_expect(second_node_doubts_its_place(3));
+}
+
 /* Node 2 shares no key with the first two, as many nodes of a large cluster do. */
 Test(membership_stopped, early_node_hides_for_every_node_that_may_have_been_a_fallback)
 {
