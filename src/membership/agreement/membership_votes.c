@@ -304,7 +304,8 @@ membership_votes_step(struct membership *c, usec_t now)
     }
     /* A stall is to show that UDP is blocked. An unreachable node has heard by UDP that TCP is. */
     if (v->request.count == 0 || self_is_cut_off(c) || voter_is_suspect(c) ||
-        membership_is_late(c, now) || c->life->reach != UNREACHABLE_NO) {
+        swim_is_paused(c->swim) || membership_is_late(c, now) ||
+        c->life->reach != UNREACHABLE_NO) {
         v->stalled_at = 0;
     } else if (v->stalled_at == 0) {
         v->stalled_at = now;

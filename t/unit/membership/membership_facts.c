@@ -288,3 +288,15 @@ Test(membership_facts, quorum_keys_keep_the_voters_even_if_they_do_not_answer)
     pass(2 * SEC);
     cr_expect(membership_has_left(world.node[2].control), "a stop does not wait forever");
 }
+
+Test(membership_facts, pause_of_the_network_is_no_sign_of_blocked_udp)
+{
+    struct membership_out out;
+
+    cluster_with_copies(3);
+    partition("aab");
+    membership_leave(world.node[2].control, true, world.now, &out);
+    obey(2, &out);
+    pass(8 * SEC);
+    cr_expect(zero(uint, world.node[2].noted[MEMBERSHIP_STALLED]));
+}
