@@ -477,6 +477,27 @@ testbed_forget(struct testbed *t, unsigned machines)
     sim_trace(&t->world, "operator: has sent forget");
 }
 
+/* Runs magpiectl join on the node, and then corrects its setting, as doc/troubleshooting.md asks. */
+static void
+unseeded_join(struct testbed *t, const struct episode *e)
+{
+    struct host *h = &t->host[e->victim];
+    struct membership_out out = { 0 };
+    struct addr seed = site_addr(e->other);
+
+    membership_seeds_add(h->control, &seed, 1, host_now(h), &out);
+    host_obey(h, &out);
+    membership_join(h->control, &seed, 1, host_now(h), &out);
+    host_obey(h, &out);
+    t->unseeded &= ~e->victims;
+    options_choose(t);
+    sim_need(!settings_set_live(node_config_begin(h->node), "join",
+                                strchr(t->options[SHARED_OPTIONS], '=') + 1, NULL));
+    sim_need(!node_config_commit(h->node, NULL, NULL));
+    node_config_end(h->node);
+    t->spare_is_alone_until = t->world.now + USEC_PER_SEC;
+}
+
 void
 testbed_mend(struct testbed *t, const struct episode *e)
 {
@@ -484,17 +505,7 @@ testbed_mend(struct testbed *t, const struct episode *e)
     sim_trace(&t->world, "failure: ends");
     paths_set(t, e, false);
     if (e->is_unseeded) {
-        struct host *h = &t->host[e->victim];
-        struct membership_out out = { 0 };
-        struct addr seed = site_addr(e->other);
-
-        membership_seeds_add(h->control, &seed, 1, host_now(h), &out);
-        host_obey(h, &out);
-        membership_join(h->control, &seed, 1, host_now(h), &out);
-        host_obey(h, &out);
-        t->unseeded &= ~e->victims; /* the operator also sets join for its next start */
-        options_choose(t);
-        t->spare_is_alone_until = t->world.now + USEC_PER_SEC;
+        unseeded_join(t, e);
     }
     if (e->kind == FAILURE_REPLACE) {
         testbed_forget(t, e->forgets ? e->gone : 0);
