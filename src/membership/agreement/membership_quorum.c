@@ -244,8 +244,7 @@ self_is_settled(const struct membership *c)
 }
 
 /* True if this node takes over in v, and has copied all its keys from nodes that have every
- * acknowledged write. It then has them too, even if it never saw most of their owners serve.
- * A source that hides records counts: it says if it refuses keys for that reason. */
+ * acknowledged write. It then has them too, even if it never saw most of their owners serve. */
 static bool
 self_inherits(const struct membership *c, const struct view *v)
 {
@@ -254,7 +253,10 @@ self_inherits(const struct membership *c, const struct view *v)
     bool has_copied = c->anti_entropy->copied && c->anti_entropy->caught_up && self_is_settled(c);
 
     for (const struct view_node *n = before->node; n < before->node + before->count; n++) {
-        if (n->serving && (n->info.ring_ops & CLUSTER_EMPTY) != 0) {
+        /* Until gossip shows a restarted node as up, it cannot have said that it refuses keys. */
+        bool is_unknown = cluster_member_hides(&n->info) && n->info.phase < PHASE_UP;
+
+        if (n->serving && (is_unknown || (n->info.ring_ops & CLUSTER_EMPTY) != 0)) {
             return false;
         }
     }
