@@ -388,21 +388,24 @@ hider_awaits_self(const struct membership *c, const struct view *v)
 }
 
 /* True if most members ran on after this node's stop, and are gone. They may have given its keys to
- * others, and no node that remains would know. One that has only dropped records has its votes. */
+ * others, and no node that remains would know. One that has only dropped records still has its
+ * votes and rings, so the others must have been enough to write a quorum key without it. */
 static bool
 later_majority_is_gone(const struct view *v)
 {
-    unsigned members = 0, gone = 0;
+    unsigned members = 0, gone = 0, lost = 0;
 
     for (const struct view_node *n = v->saved->node; n < v->saved->node + v->saved->count; n++) {
         const struct view_node *is = view_find_node(v, n->info.id);
+        bool is_gone = n->serving && view_node_is_gone(n, is);
         bool has_votes = is && is->in_ring && is->state < MEMBER_DEAD && is->info.voter_run != 0 &&
                          is->info.voter_run <= n->info.nonce;
 
         members += n->in_ring;
-        gone += n->serving && view_node_is_gone(n, is) && !has_votes;
+        gone += is_gone;
+        lost += is_gone && !has_votes;
     }
-    return 2 * gone > members;
+    return 2 * gone > members && 2 * lost > v->saved->replicas;
 }
 
 void

@@ -4,7 +4,7 @@
  * No node can tell a scale-down from the first stops of a shutdown. If the ring shrank with each,
  * the last nodes would evict what the disks have kept. So several stopped nodes keep their places
  * unless the others have room for their keys. They hand over each pool above level one that fits,
- * and are replaced later if most members go on serving.
+ * and are replaced later if at least half of the members go on serving.
  */
 #pragma once
 #include "membership/shared/membership_state.h"

@@ -1041,9 +1041,9 @@ Test(membership_stopped, early_node_trusts_its_place_if_one_later_node_has_lost_
     cr_expect(not(second_node_doubts_its_place(1)));
 }
 
-Test(membership_stopped, early_node_doubts_its_place_if_a_later_majority_has_lost_its_files)
+Test(membership_stopped, early_node_doubts_its_place_if_the_lost_nodes_could_write_alone)
 {
-    cr_expect(second_node_doubts_its_place(3));
+    cr_expect(second_node_doubts_its_place(2));
 }
 
 /* Node 2 shares no key with the first two, as many nodes of a large cluster do. */
