@@ -477,7 +477,7 @@ testbed_forget(struct testbed *t, unsigned machines)
     sim_trace(&t->world, "operator: has sent forget");
 }
 
-/* Runs magpiectl join on the node, and then corrects its setting, as doc/troubleshooting.md asks. */
+/* Runs magpiectl join on the node, and then corrects its setting, as the manual asks. */
 static void
 unseeded_join(struct testbed *t, const struct episode *e)
 {
