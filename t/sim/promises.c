@@ -214,6 +214,7 @@ rare_seeds_run(struct totals *sum)
         { FAILURES, 45005222, "half of a full cluster stops, with small pools and no reserves" },
         { FAILURES, 45007628, "the last of five nodes is wiped, and two more drop values at all" },
         { FAILURES, 45011579, "a node is cut off while it requests a change of the ring" },
+        { FAILURES, 45016431, "two rebooted seeds meet, and only one knows the node that runs" },
         { FAILURE_REBOOTS, 37001008, "two slow drains end while the last holder of a key is down" },
         { FAILURE_REBOOTS, 37001016, "a slow drain meets hidden records; later a voter is lost" },
         { FAILURE_REBOOTS, 37001017, "a slow drain ends just as the last awaited node is back" },

@@ -34,6 +34,14 @@ membership_search_init(struct membership *c, const struct membership_config *con
     }
 }
 
+static void
+call(struct membership *c, const struct addr *addr)
+{
+    if (addr->port != 0 && !membership_addr_is(addr, &c->self.addr)) {
+        membership_call(c, addr);
+    }
+}
+
 /* -- the members of the last run --------------------------------------------------------------- */
 
 /* A member without an address counts for the majority, but is not called. */
@@ -115,6 +123,21 @@ former_prune(struct membership *c)
     s->former_count = kept;
 }
 
+/* The seeds that have ended its search may have stopped too early to know a member that runs. */
+static void
+former_call_unknown(struct membership *c)
+{
+    const struct isolation *s = &c->search->isolation;
+
+    for (unsigned i = 0; i < s->former_count; i++) {
+        const struct view_node *n = view_find_node(c->view, s->former[i].id);
+
+        if (n == NULL || n->info.addr.port == 0) {
+            call(c, &s->former[i].addr);
+        }
+    }
+}
+
 /* Replaces the former members by those of the view, once it has found them. */
 static void
 former_update(struct membership *c)
@@ -128,6 +151,9 @@ former_update(struct membership *c)
     if (misses_former(c)) {
         former_prune(c);
         return;
+    }
+    if (c->self.phase == PHASE_JOINING) {
+        former_call_unknown(c);
     }
     s->former_count = 0;
     for (unsigned i = 0; !is_for_good && i < v->count && s->former_count < ISOLATION_PEERS; i++) {
@@ -212,14 +238,6 @@ membership_gateway_linked(struct membership *c, const struct addr *addr)
 }
 
 /* -- calls ------------------------------------------------------------------------------------- */
-
-static void
-call(struct membership *c, const struct addr *addr)
-{
-    if (addr->port != 0 && !membership_addr_is(addr, &c->self.addr)) {
-        membership_call(c, addr);
-    }
-}
 
 /* Dead seeds must not keep the node from a live one. */
 static void

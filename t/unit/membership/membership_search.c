@@ -236,6 +236,26 @@ Test(membership_search, node_calls_the_members_of_its_last_run_if_its_seed_is_go
     cr_expect(ge(uint, n->calls[1], 1));
 }
 
+Test(membership_search, node_calls_a_member_of_its_last_run_that_its_seed_does_not_know)
+{
+    struct one *n = &world.node[1];
+
+    cluster_with_files(2);
+    stop(0);
+    world.node[2].has_disk = true;
+    set(2, "data_dir", "somewhere");
+    start_with_seeds(2, 1, 2);
+    pass(5 * SEC);
+    stop(1);
+    world.cut[2][0] = world.cut[2][1] = true; /* only their own calls can find it */
+    start_with_seeds(0, 0, 1);
+    pass(SEC);
+    n->calls[2] = 0;
+    start_with_seeds(1, 0, 1);
+    pass(SEC / 2);
+    cr_expect(ge(uint, n->calls[2], 1));
+}
+
 /* The header has a sequence number. */
 static bool
 saved_ring_is_current(int i)
