@@ -141,6 +141,9 @@ return_beside_an_absent_primary(bool has_stopped)
     m.place[1] = RING_UP;
     mesh_settle(&m);
     (void)say("set", " 0 0 1\r\nx\r\n");
+    if (has_stopped) {
+        EXPECT_TEXT(answer(), "", "it waits");
+    }
 }
 
 Test(forward_retry, command_waits_beyond_peer_timeout_for_the_failover_after_a_start)
