@@ -749,6 +749,22 @@ Test(swim, silent_helpers_lower_local_health)
     world_end();
 }
 
+/* The peer's datagrams with that verdict may all have gone to other dead members. */
+Test(swim, isolated_node_stops_waiting_if_the_state_of_a_peer_has_the_death)
+{
+    struct member_info info = info_of(2, 1000);
+    struct gossip_message dead = { .kind = GOSSIP_ALIVE, .info = &info, .state = MEMBER_DEAD };
+
+    alone_begin(10, 12);
+    world_run(world.now + 40 * SEC);
+    cr_assert(swim_is_isolated(world.node[0]) && held(0, 2) == MEMBER_SUSPECT);
+    messages_step(0, SWIM_STATE, 1, &dead, 1);
+    world_run(world.now + 10 * SEC);
+    cr_expect(eq(int, held(0, 2), MEMBER_DEAD));
+    cr_expect(eq(sz, noted_count(SWIM_DIED), 1));
+    world_end();
+}
+
 /* Each missing nack counts. A nack from an unrelated node does not. */
 Test(swim, missing_nacks_are_counted)
 {
