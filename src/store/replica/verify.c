@@ -204,8 +204,13 @@ txn_judge_offer(const struct store_txn *t, const struct store_record *r)
     struct store_ctx *c = t->ctx;
     enum store_found found = item_judge(c->store, c->sec, r->version, r->expires, 0);
 
-    if (t->raw != NULL) {
-        return item_load_version(t->raw) >= r->version ? STORE_OLDER : STORE_MISSING;
+    if (t->raw != NULL && item_load_version(t->raw) >= r->version) {
+        return STORE_OLDER;
+    }
+    /* Invariant: an older tombstone vouches for no value.  A repair may have put it over a still
+     * older value, after the key's newest record was gone. */
+    if (t->raw != NULL && (r->tombstone || !meta_is_deletion(item_meta(t->raw)))) {
+        return STORE_MISSING;
     }
     if (prefix_rules_kill(&c->store->prefixes, r->key, r->version)) {
         return STORE_REFUSED;

@@ -323,6 +323,28 @@ Test(removals, touch_that_made_a_key_expire_outdates_the_untouched_record)
     engine_fini(&e);
 }
 
+/* A repair puts such a tombstone over the value of a node that was away for longer. */
+Test(removals, older_tombstone_does_not_hide_the_note_that_outdates_an_offer)
+{
+    for (unsigned later = 0; later <= 20000; later += 20000) {
+        struct engine e;
+
+        begin(&e, 32);
+        uint64_t written = now(&e);
+        struct store_record r = { .key = SLICE("k"), .version = written + 2 * SECOND };
+
+        engine_pass(&e, 50);
+        cr_assert(store_drop_record(e.ctx, &r, STORE_DROP_DECLINED));
+        remove_many(&e, "later", later, written + 12 * SECOND); /* they move it into a filter */
+        store_offer_tombstone(e.ctx, store_tombstone_over(e.ctx, r.key, written));
+        r.version = written + SECOND;
+        cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_PURGED, "%u later notes", later);
+        r.version = written + 20 * SECOND;
+        cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_MISSING, "%u later notes", later);
+        engine_fini(&e);
+    }
+}
+
 Test(removals, old_touch_casts_doubt_only_on_absences_that_began_before_it)
 {
     struct engine e;
