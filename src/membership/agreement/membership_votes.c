@@ -195,11 +195,12 @@ membership_votes_received(struct membership *c, struct vote_voter from,
     struct vote_message vote = membership_rings_vote(heard, &changes);
 
     c->votes->now = now;
-    if (c->disk->may_resume && vote.ring.cluster != c->disk->votes.vote.ring.cluster) {
-        membership_fetch(c, from.id, now); /* only its whole ring tells which cluster stays */
+    /* Invariant: saved votes are resumed only together with a whole ring. That tells which cluster
+     * stays, and the ring of the votes may be from before this node joined. */
+    if (c->disk->may_resume) {
+        membership_fetch(c, from.id, now);
         return;
     }
-    membership_disk_resume(c, &vote.ring, now);
     membership_quorum_on_version(c, vote.version, now);
     consensus_receive(c->consensus, from, &vote, now);
     ring_follow(c, now);

@@ -2,7 +2,9 @@
  * membership_disk.c - tests that voters with data directories keep their votes through restarts.
  */
 #define NODES 8
+#include "membership/agreement/membership_disk.h"
 #include "membership/agreement/membership_entries.h"
+#include "membership/agreement/membership_votes.h"
 #include "membership/knowledge/membership_saved.h"
 #include "effort.h"
 #include "membership_net.h"
@@ -178,6 +180,49 @@ Test(membership_disk, last_nodes_of_a_shutdown_keep_their_saved_votes)
         cr_expect(eq(u64, status(i)->voter_run, voter_run[i]), "node %d", i);
     }
     expect_leases(0, 3, true, 1);
+}
+
+/* A node that does not vote saves its votes only with the first ring that it learns of. */
+Test(membership_disk, vote_of_another_node_does_not_bring_back_the_ring_of_the_saved_votes)
+{
+    cluster_with_disks(NODES, "quorum");
+    stop(NODES - 1);
+    start(NODES - 1);
+    struct membership *c = world.node[NODES - 1].control;
+    struct membership_rings heard = { .vote = { .kind = VOTE_NEWS, .ring = status(0)->ring },
+                                      .voted = ring_entries_new() };
+
+    cr_assert(ring_plan_order(&c->disk->votes.vote.ring, &c->saved->rings.vote.ring) < 0);
+    membership_votes_received(c, (struct vote_voter){ .id = id_of(0) }, &heard, world.now);
+    ring_entries_free(heard.voted);
+    cr_expect(zero(sz, ring_entries_count(c->ops)));
+    seeds(NODES - 1, 0, 1);
+    pass(10 * SEC);
+    cr_expect_not(world.node[NODES - 1].view->restored.has_lost_place);
+    agree(NODES, NODES);
+}
+
+Test(membership_disk, new_node_skips_the_dead_of_a_minority_that_has_most_voters)
+{
+    int left = -1;
+    unsigned voters = 0;
+
+    cluster_with_disks(NODES - 1, "one");
+    struct vote_ring ring = status(0)->ring;
+
+    for (int i = 0; i < NODES - 1; i++) {
+        if (ring_plan_voter(&ring, id_of(i)) >= 0 && voters++ < 3) {
+            left = i;
+        } else {
+            stop(i);
+        }
+    }
+    pass(30 * SEC);
+    cr_assert(world.node[left].view->minority && status(left)->has_majority);
+    start_all(NODES - 1, NODES);
+    pass(10 * SEC);
+    cr_expect(eq(uint, acting(NODES - 1), acting(left)));
+    cr_expect(eq(uint, acting(left), 3));
 }
 
 /* Otherwise the removals of the whole shutdown would cast doubt on its records. */
