@@ -123,7 +123,8 @@ former_prune(struct membership *c)
     s->former_count = kept;
 }
 
-/* The seeds that have ended its search may have stopped too early to know a member that runs. */
+/* Calls the remembered members that gossip has not named. The seeds may have been down for longer
+ * than this node, and so know nothing of a member that still runs. */
 static void
 former_call_unknown(struct membership *c)
 {

@@ -387,9 +387,9 @@ hider_awaits_self(const struct membership *c, const struct view *v)
     return false;
 }
 
-/* True if most members ran on after this node's stop, and are gone. They may have given its keys to
- * others, and no node that remains would know. One that has only dropped records still has its
- * votes and rings, so the others must have been enough to write a quorum key without it. */
+/* True if this node's keys may have moved after its stop, and no remaining node would know. That
+ * needs two things. Most members ran on after the stop, and are gone now. And enough of them to
+ * write a quorum key have also lost their saved votes and rings, not just their records. */
 static bool
 later_majority_is_gone(const struct view *v)
 {
