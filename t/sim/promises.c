@@ -218,6 +218,7 @@ rare_seeds_run(struct totals *sum)
         { FAILURES, 45018083, "of two survivors, only one hears that the other nodes are dead" },
         { FAILURES, 45018602, "a node's saved votes have a ring from before it joined" },
         { FAILURES, 45019235, "new nodes join a minority that has most of the voters" },
+        { FAILURES, 45023780, "a node hides a value, and learns of a note on its earlier touch" },
         { FAILURE_REBOOTS, 37001008, "two slow drains end while the last holder of a key is down" },
         { FAILURE_REBOOTS, 37001016, "a slow drain meets hidden records; later a voter is lost" },
         { FAILURE_REBOOTS, 37001017, "a slow drain ends just as the last awaited node is back" },

@@ -77,7 +77,19 @@ struct proof {
     struct replica_apply *in;
     const struct peer_frame *frame;
     struct removal_note note, run;
+    bool has_touch; /* this node has the value of the note, with that touch or a later one */
 };
+
+/* Above level one, the value may yet be dropped as unconfirmed, which leaves no note of its own. */
+static void
+touch_find(void *arg, const struct store_record *r)
+{
+    struct proof *p = arg;
+
+    p->has_touch = !r->tombstone && r->version == p->note.version &&
+                   r->touches >= p->note.touches &&
+                   worker_level_of(p->w, r->key) == WRITE_LEVEL_ONE;
+}
 
 /* Deletes a value that the note outdates. A replica does so only for an invalidation. */
 static void
@@ -122,6 +134,15 @@ note_apply(struct proof *p)
     removal_note_follow(&p->run, &p->note);
     if (removal_note_is_rule(&p->note)) {
         prefix_sync_learn(p->w, &p->note);
+        return;
+    }
+    /* A touch comes without its value, and so leaves notes on a key that lives on. In a filter,
+     * such a note would cast doubt on the touched value itself. */
+    p->has_touch = false;
+    if (p->note.kind == REMOVAL_NOTE_KEY && p->note.touches != 0) {
+        store_show(p->w->ctx, p->note.hash, STORE_ANY | STORE_NO_VALUES, touch_find, p);
+    }
+    if (p->has_touch) {
         return;
     }
     store_learn_removal(p->w->ctx, &p->note);

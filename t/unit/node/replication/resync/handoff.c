@@ -10,6 +10,7 @@
 #include "node/replication/resync/ownership.h"
 #include "node/replication/resync/removal_sync.h"
 #include "node/replication/resync/restored.h"
+#include "proto/block.h"
 #include "store/store.h"
 #include "store/store_replication.h"
 #include <criterion/criterion.h>
@@ -767,6 +768,36 @@ Test(handoff, malformed_floors_are_refused)
                                         slice_of(body, row[i].len)),
                      row[i].good, "%s", row[i].why);
     }
+}
+
+static void
+learn(unsigned i, struct removal_note note)
+{
+    struct peer_frame f = { .type = PEER_REMOVALS, .count = 1 };
+    char body[BLOCK_NOTE];
+
+    entry_write_removal(&note, body);
+    cr_assert(removal_sync_learn(m.node[i].worker, &(struct replica_apply){ 0 }, &f,
+                                 slice_of(body, sizeof body)));
+}
+
+Test(handoff, note_on_a_touch_casts_no_doubt_on_a_value_that_has_the_touch)
+{
+    struct store_ctx *ctx = m.node[PRIMARY].worker->ctx;
+    struct store_record r = { .key = key, .value = SLICE("v"), .version = version(150),
+                              .touches = 5, .expires = store_seconds(ctx) + 1000 };
+
+    cr_assert_eq(store_merge(ctx, &r), STORE_MERGED);
+    cr_assert(store_mark_unverified(ctx, key, hash, UINT64_MAX));
+    learn(PRIMARY, (struct removal_note){ .kind = REMOVAL_NOTE_KEY, .hash = hash,
+                                          .version = r.version, .touches = 3 });
+    for (uint64_t n = 0; n < 60000; n++) { /* later removals push any note into a filter */
+        struct removal_note other = { .kind = REMOVAL_NOTE_KEY, .version = version(160) + n,
+                                      .hash = store_hash(slice_of((const char *)&n, sizeof n)) };
+
+        store_resume_removal(m.node[PRIMARY].node->store, &other, m.node[PRIMARY].worker->now);
+    }
+    cr_expect(store_revive(ctx, key, hash, version(100)));
 }
 
 Test(handoff, offers_of_a_former_owner_do_not_age_the_items_of_the_primary)
