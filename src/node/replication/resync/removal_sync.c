@@ -80,7 +80,8 @@ struct proof {
     bool has_touch; /* this node has the value of the note, with that touch or a later one */
 };
 
-/* Above level one, the value may yet be dropped as unconfirmed, which leaves no note of its own. */
+/* Above level one, the note is always needed: the value may yet be dropped as unconfirmed, and no
+ * older one may then return. */
 static void
 touch_find(void *arg, const struct store_record *r)
 {

@@ -21,7 +21,7 @@ struct listed {
     struct slice key;
     uint64_t     version;
     uint32_t     touches;
-    bool         is_held; /* this node has a record of the key */
+    bool         is_held; /* this node has a record of the key, other than an older tombstone */
 };
 
 /* Returns the highest version that may be outdated on a node that is behind, or 0. */
@@ -112,7 +112,7 @@ newer_offer(void *arg, const struct store_record *r)
     if (!slice_eq(r->key, theirs->key)) {
         return;
     }
-    theirs->is_held = true;
+    theirs->is_held = !r->tombstone || r->version >= theirs->version;
     /* A page of large values would overflow the link. The handoff replaces their tombstones. A key
      * above level one must not miss meanwhile, so its primary has to ask for the value. */
     bool is_large = r->pinned || r->place != 0;

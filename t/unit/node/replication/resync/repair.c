@@ -583,6 +583,21 @@ Test(repair, node_that_is_behind_loses_the_value_that_this_node_has_replaced_and
     }
 }
 
+Test(repair, older_value_goes_even_if_this_node_has_deleted_a_still_older_one)
+{
+    struct store_ctx *ctx = m.node[FORMER].worker->ctx;
+    usec_t before = m.node[FORMER].worker->now - SEC;
+    uint64_t oldest = store_version_at(m.node[FORMER].node->store, before);
+
+    write_is_lost();
+    removals_flood(store_version_at(m.node[FORMER].node->store, before + SEC) + 256);
+    store_offer_tombstone(ctx, store_tombstone_over(ctx, key_slice(), oldest));
+    cr_assert_eq(store_presence_of(ctx, store_hash(key_slice())), STORE_HAS_TOMBSTONE);
+    take_over(true);
+    resync_await();
+    cr_expect_eq(get(), '-');
+}
+
 /* NEXT takes the value as it does from the handoff of a third node, unless it knows better. */
 static void
 older_value_offer(uint64_t version)
