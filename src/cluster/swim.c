@@ -285,8 +285,8 @@ packet_step(struct swim *s, const struct swim_event *ev)
 }
 
 /* Merges one member of a full state. DEAD counts only as a suspicion, since the peer may be
- * wrong. It shortens no existing suspicion, since the peer may have it from this node. But it shows
- * that this node is not the only one that misses the member. */
+ * wrong. It confirms no existing suspicion, since the peer may have it from this node. It only ends
+ * the further wait of an isolated node that is the sole accuser. */
 static void
 state_hear(struct swim *s, const struct gossip_message *m, node_id from)
 {
@@ -311,7 +311,8 @@ state_hear(struct swim *s, const struct gossip_message *m, node_id from)
             swim_update_dead(s, info->id, info->incarnation, from); /* refutes it */
         } else if (known && !suspected) {
             swim_update_suspect(s, info->id, info->incarnation, from);
-        } else if (suspected) { /* the verdict's datagrams may all have gone to dead members */
+        } else if (suspected && info->incarnation == member_incarnation(&s->table.at[index])) {
+            /* The datagrams with that verdict may all have gone to dead members. */
             s->suspicions.slot[s->table.at[index].suspicion].seconded = true;
         }
         break;

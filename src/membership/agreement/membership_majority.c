@@ -201,15 +201,19 @@ membership_majority_decides(const struct membership *c, usec_t now)
 
 /* -- the views of a minority ------------------------------------------------------------------- */
 
-/* True if a member has been suspect and silent for long.  A node that suspects most others is
- * slow to declare them dead. */
+/* True if a member has been silent for long, although no failover is due.  A node that suspects
+ * most others is slow to declare them dead.  A new node leaves those that it has never heard to the
+ * voters, but in a minority they depose none. */
 static bool
-member_is_silent(const struct membership *c, node_id id, usec_t now)
+member_is_silent(struct membership *c, node_id id, usec_t now)
 {
     struct swim_member m;
 
-    return swim_member_find(c->swim, id, &m) && m.state == MEMBER_SUSPECT &&
-           now - m.since > membership_scale(c, SILENT_MIN) &&
+    if (!swim_member_find(c->swim, id, &m)) {
+        return now - membership_gone_since(c, id, now) >=
+               membership_scale(c, MEMBERSHIP_NEWS_FRESH);
+    }
+    return m.state == MEMBER_SUSPECT && now - m.since > membership_scale(c, SILENT_MIN) &&
            !membership_list_has(&c->majority->heard, id) && !swim_is_paused(c->swim);
 }
 

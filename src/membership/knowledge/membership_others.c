@@ -252,15 +252,13 @@ membership_gone_since(struct membership *c, node_id id, usec_t now)
 }
 
 /* True if other nodes vote, and are alive. A joining node sends its request to all of them,
- * while this one may have missed the gossip. In a minority they depose no node, even if they are
- * most of the voters. */
+ * while this one may have missed the gossip. */
 static bool
 voters_know_better(const struct membership *c)
 {
     const struct consensus_status *s = consensus_status(c->consensus);
 
-    return membership_is_voted(c) && s->has_majority && !c->view->minority &&
-           ring_plan_voter(&s->ring, c->self.id) < 0;
+    return membership_is_voted(c) && s->has_majority && ring_plan_voter(&s->ring, c->self.id) < 0;
 }
 
 usec_t

@@ -758,8 +758,13 @@ Test(swim, isolated_node_stops_waiting_if_the_state_of_a_peer_has_the_death)
     alone_begin(10, 12);
     world_run(world.now + 40 * SEC);
     cr_assert(swim_is_isolated(world.node[0]) && held(0, 2) == MEMBER_SUSPECT);
+    info.incarnation--;
     messages_step(0, SWIM_STATE, 1, &dead, 1);
-    world_run(world.now + 10 * SEC);
+    world_run(world.now + 5 * SEC);
+    cr_expect(eq(int, held(0, 2), MEMBER_SUSPECT), "the member has refuted that death");
+    info.incarnation++;
+    messages_step(0, SWIM_STATE, 1, &dead, 1);
+    world_run(world.now + 5 * SEC);
     cr_expect(eq(int, held(0, 2), MEMBER_DEAD));
     cr_expect(eq(sz, noted_count(SWIM_DIED), 1));
     world_end();
