@@ -393,11 +393,29 @@ is_witnessed(const struct judge *j, const struct call *c)
            judge_level(j, c->key) == LEVEL_ALL;
 }
 
-/* True if the key has a reserve, or needs none because the cluster has room for all keys. */
 static bool
-is_reserved(const struct judge *j, const struct call *write)
+is_reboots(enum failure f)
 {
-    return !j->scenario->is_full ||
+    return f == FAILURE_REBOOTS;
+}
+
+/* True if the nodes have had room for all keys between the two calls. Overlapping reboots can leave
+ * one node with all keys above level one. In a half-full cluster with two replicas, those of five
+ * nodes exceed its memory if they include the pages. */
+static bool
+all_keys_fit(const struct judge *j, const struct call *write, const struct call *c)
+{
+    const struct episode *e = episode_find(j, is_reboots, write->began, c->began);
+
+    return !j->scenario->is_full && !(e != NULL && j->scenario->has_safe_pages &&
+                                      e->replicas <= 2 && scenario_count(e->members) >= 5);
+}
+
+/* True if the key has a reserve, or needs none. */
+static bool
+is_reserved(const struct judge *j, const struct call *write, const struct call *c)
+{
+    return all_keys_fit(j, write, c) ||
            (ledger_is_reserved(write->key) && write->began >= j->reserved_at);
 }
 
@@ -415,7 +433,7 @@ may_be_evicted(const struct judge *j, const struct call *write, const struct cal
 {
     const struct call *last = call_before(j, c);
 
-    if (is_reserved(j, write)) {
+    if (is_reserved(j, write, c)) {
         return false;
     }
     while (last != write && !(last->verb >= VERB_TOUCH && must_show(j, last, c))) {
@@ -452,7 +470,7 @@ may_be_out_of_reach(const struct judge *j, const struct call *write, const struc
     const struct episode *split = episode_of(j, scenario_splits, c);
     enum level level = judge_level(j, c->key);
     /* A reserved key has its copies, however rarely it is read. */
-    usec_t until = is_reserved(j, write) ? write->ended + UNSENT : c->ended;
+    usec_t until = is_reserved(j, write, c) ? write->ended + UNSENT : c->ended;
 
     if (may_be_unreadable(j, c) || availability_allows_miss(j, write, c)) {
         return true;
