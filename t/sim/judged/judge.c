@@ -479,9 +479,13 @@ may_be_out_of_reach(const struct judge *j, const struct call *write, const struc
         (level == LEVEL_ONE || door_is_cut_off(split, c->door))) {
         return true;
     }
+    /* Once both replicas were out, no node can tell whether a third one has the last write. */
+    bool were_both_out = j->scenario->replicas == 2 &&
+                         episode_find(j, hits_two_nodes, write->began, c->ended) != NULL;
+
     return level == LEVEL_ONE &&
            (episode_find(j, loses_cold_keys, write->began - UNSENT, until) != NULL ||
-            may_take_over_early(j, c));
+            were_both_out || may_take_over_early(j, c));
 }
 
 /* True for a touch that a failover has retried, and that may have ended the key in its first
