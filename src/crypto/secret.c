@@ -1,5 +1,6 @@
 #define _DEFAULT_SOURCE /* explicit_bzero(), MAP_ANONYMOUS, madvise() */
 #include "crypto/secret.h"
+#include "base/vm.h"
 
 #include <assert.h>
 #include <string.h>
@@ -47,4 +48,5 @@ secret_wipe_stack(void)
     char below[STACK];
 
     secret_wipe(below, sizeof below);
+    vm_discard(below, sizeof below); /* or the wiped pages would stay resident */
 }

@@ -1,3 +1,4 @@
+#define _DEFAULT_SOURCE /* mincore() */
 #include "crypto/secret.h"
 
 #include <criterion/criterion.h>
@@ -6,6 +7,8 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 /* The flags that the kernel shows of the mapping in which the address lies. */
 static void
@@ -53,4 +56,15 @@ Test(secret, is_wiped)
     for (size_t i = 0; i < sizeof password; i++) {
         cr_expect(eq(int, password[i], 0));
     }
+}
+
+Test(secret, wiped_stack_does_not_stay_resident)
+{
+    size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    char *below = (char *)__builtin_frame_address(0) - (256u << 10);
+    unsigned char resident = 1;
+
+    secret_wipe_stack();
+    cr_assert_eq(mincore(below - (uintptr_t)below % page, page, &resident), 0);
+    cr_expect_eq(resident & 1, 0);
 }
