@@ -180,26 +180,20 @@ chunk_clear_item(struct store_ctx *c, struct slab_class *k, struct item *it, str
     moved_count(c, M_MOVE_BUSY_DELETES);
 }
 
-/* Puts `to` in place of `from` in the owner's chain. */
-static void
-piece_relink(struct store *s, struct item *owner, struct item *from, struct item *to)
+/* Returns the word of a locked item's chain that points to the piece, or NULL. Only the chain
+ * proves an owner: while another mover fills a chunk, that may still name an earlier one. */
+static _Atomic uint64_t *
+piece_find_link(struct store *s, const struct item_lock *owner, const struct item *piece)
 {
-    uint64_t old = slab_handle(&s->slab, from), new = slab_handle(&s->slab, to);
-    uint64_t h = atomic_load_explicit(&item_big(owner)->piece, memory_order_relaxed);
+    uint64_t wanted = slab_handle(&s->slab, piece);
+    uint64_t h = item_first_piece(owner->it, owner->meta);
+    _Atomic uint64_t *link = h != 0 ? &item_big(owner->it)->piece : NULL;
 
-    if (h == old) {
-        atomic_store_explicit(&item_big(owner)->piece, new, memory_order_relaxed);
-        return;
+    while (h != 0 && h != wanted) {
+        link = &slab_item(&s->slab, h)->version;
+        h = atomic_load_explicit(link, memory_order_relaxed);
     }
-    while (h != 0) {
-        struct item *piece = slab_item(&s->slab, h);
-        h = item_load_version(piece);
-        if (h == old) {
-            item_store_version(piece, new);
-            return;
-        }
-    }
-    assert(0 && "a piece is in its owner's chain");
+    return h != 0 ? link : NULL;
 }
 
 static void
@@ -213,11 +207,11 @@ chunk_clear_piece(struct store_ctx *c, struct slab_class *k, struct item *piece,
         move_is_busy(c, m, BUSY_WRITER);
         return;
     }
-    bool mine = item_kind(piece) == ITEM_PIECE &&
-                slab_item(&s->slab, item_load_word(piece, 16)) == owner;
-    if (!mine || item_lock_is_pinned(&g)) {
+    _Atomic uint64_t *link = piece_find_link(s, &g, piece);
+
+    if (link == NULL || item_lock_is_pinned(&g)) {
         item_unlock(&g);
-        move_is_busy(c, m, mine ? BUSY_READER : BUSY_WRITER);
+        move_is_busy(c, m, link != NULL ? BUSY_READER : BUSY_WRITER);
         return;
     }
     if (item_is_dead(c, owner)) {
@@ -228,7 +222,7 @@ chunk_clear_piece(struct store_ctx *c, struct slab_class *k, struct item *piece,
     struct item *to = rescue_chunk(c, k, m, &g);
     if (to != NULL) {
         chunk_copy(to, piece, PIECE_HEADER + piece_bytes(piece));
-        piece_relink(s, owner, piece, to);
+        atomic_store_explicit(link, slab_handle(&s->slab, to), memory_order_relaxed);
         chunk_give(c, piece);
         item_unlock(&g);
         moved_count(c, M_MOVE_CHUNK_RESCUES);

@@ -233,6 +233,40 @@ Test(window, move_of_a_spare_page_evicts_nothing_if_others_take_the_free_chunks)
     cr_expect_eq(engine_metric(&e, M_EVICTIONS), 0);
 }
 
+/* Another mover is copying a piece into that chunk, and has yet to write its owner. */
+Test(window, move_leaves_a_piece_alone_that_names_an_item_of_another_chain)
+{
+    struct load_keys keys = { 'k', 2000, 200, 0 };
+    struct slab *s = &e.store->slab;
+    struct store_txn t;
+    struct move m;
+
+    load_set_all(&e, keys);
+    for (int n = 0; n < keys.count; n += 2) {
+        engine_begin(&e, load_key(keys, n), &t);
+        store_remove(&t);
+        store_unlock(&t);
+    }
+    struct slab_class *k = &s->classes[__builtin_ctzll(s->with_spare)];
+
+    engine_set(&e, "other", "value");
+    cr_assert(slab_mover_begin(e.ctx, &m, k, 0, MOVE_SPARE));
+    struct item *chunk = (void *)slab_page_start(s, m.page);
+
+    while (item_kind(chunk) != ITEM_FREE) {
+        chunk = (void *)((char *)chunk + k->chunk);
+    }
+    engine_begin(&e, "other", &t);
+    item_store_word(chunk, 16, slab_handle(s, t.raw));
+    store_unlock(&t);
+    piece_set_bytes(chunk, 8);
+    (void)slab_mover_walk(e.ctx, &m, UINT32_MAX);
+    item_store_meta(chunk, 0);
+    (void)slab_mover_look(e.ctx, &m, 1);
+    cr_expect_eq(engine_metric(&e, M_MOVE_CHUNK_RESCUES), 0);
+    cr_expect(engine_holds(&e, "other", "value"));
+}
+
 Test(window, limit_on_items_evicts_the_old_ones_of_any_size)
 {
     struct load_keys large = { 'l', 5000, 700, 0 };
