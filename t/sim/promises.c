@@ -219,6 +219,8 @@ rare_seeds_run(struct totals *sum)
         { FAILURES, 45018602, "a node's saved votes have a ring from before it joined" },
         { FAILURES, 45019235, "new nodes join a minority that has most of the voters" },
         { FAILURES, 45023780, "a node hides a value, and learns of a note on its earlier touch" },
+        { FAILURES, 45028245, "overlapping reboots leave all keys to one of six nodes" },
+        { FAILURES, 45032941, "a repair doubts a value after both of its replicas were out" },
         { FAILURE_REBOOTS, 37001008, "two slow drains end while the last holder of a key is down" },
         { FAILURE_REBOOTS, 37001016, "a slow drain meets hidden records; later a voter is lost" },
         { FAILURE_REBOOTS, 37001017, "a slow drain ends just as the last awaited node is back" },

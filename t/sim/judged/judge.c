@@ -389,7 +389,8 @@ is_witnessed(const struct judge *j, const struct call *c)
     }
     /* Soon afterwards the other nodes exchange records, which evicts. Quorum keys wait longer. */
     return c->is_audit && before != NULL && before->is_audit && before->outcome == OUTCOME_OK &&
-           before->written == c->written && j->world->flashed_at + RECLAIMED < before->began &&
+           before->written == c->written &&
+           j->testbed->world.flashed_at + RECLAIMED < before->began &&
            judge_level(j, c->key) == LEVEL_ALL;
 }
 
@@ -407,7 +408,7 @@ all_keys_fit(const struct judge *j, const struct call *write, const struct call 
 {
     const struct episode *e = episode_find(j, is_reboots, write->began, c->began);
 
-    return !j->scenario->is_full && !(e != NULL && j->scenario->has_safe_pages &&
+    return !j->scenario->is_full && !(e != NULL && e->leaves_one && j->scenario->has_safe_pages &&
                                       e->replicas <= 2 && scenario_count(e->members) >= 5);
 }
 
@@ -424,7 +425,7 @@ is_reserved(const struct judge *j, const struct call *write, const struct call *
 static bool
 flash_overflows(const struct judge *j, const struct call *last)
 {
-    return ledger_group(last->key) >= GROUP_LIST && last->began < j->world->churned_at;
+    return ledger_group(last->key) >= GROUP_LIST && last->began < j->testbed->world.churned_at;
 }
 
 /* A set, touch, incr or append starts the time again for which an item stays. */
@@ -479,13 +480,9 @@ may_be_out_of_reach(const struct judge *j, const struct call *write, const struc
         (level == LEVEL_ONE || door_is_cut_off(split, c->door))) {
         return true;
     }
-    /* Once both replicas were out, no node can tell whether a third one has the last write. */
-    bool were_both_out = j->scenario->replicas == 2 &&
-                         episode_find(j, hits_two_nodes, write->began, c->ended) != NULL;
-
     return level == LEVEL_ONE &&
            (episode_find(j, loses_cold_keys, write->began - UNSENT, until) != NULL ||
-            were_both_out || may_take_over_early(j, c));
+            may_take_over_early(j, c));
 }
 
 /* True for a touch that a failover has retried, and that may have ended the key in its first
@@ -527,14 +524,28 @@ write_to_find(const struct judge *j, const struct call *c)
 
 /* -- a call ------------------------------------------------------------------------------------ */
 
+/* True if a repair may have dropped the value in doubt: once both replicas were out, no node can
+ * tell whether a third one has had a later write.  A run may lose one write in this way. */
+static bool
+may_be_dropped(struct judge *j, const struct call *write, const struct call *c)
+{
+    if (j->dropped == 0 && judge_level(j, c->key) == LEVEL_ONE && j->scenario->replicas == 2 &&
+        episode_find(j, hits_two_nodes, write->began, c->ended) != NULL &&
+        testbed_has_repaired(j->testbed)) {
+        j->dropped = (uint32_t)(write - j->ledger->call);
+    }
+    return write == &j->ledger->call[j->dropped];
+}
+
 /* For a reply that shows a value or a miss. */
 static const char *
 reply_judge(struct judge *j, const struct call *c)
 {
     bool misses = c->verb == VERB_ADD ? c->outcome == OUTCOME_OK
                                       : c->outcome == OUTCOME_MISS && c->verb != VERB_DELETE;
+    const struct call *lost = misses ? write_to_find(j, c) : NULL;
 
-    if (misses && write_to_find(j, c) != NULL) {
+    if (lost != NULL && !may_be_dropped(j, lost, c)) {
         return "a key is lost";
     }
     return c->outcome == OUTCOME_OK && c->value != 0 ? value_judge(j, c) : NULL;

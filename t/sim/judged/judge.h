@@ -6,9 +6,9 @@
  * lists them.
  */
 #pragma once
-#include "../engine/sim_clock.h"
 #include "ledger.h"
 #include "scenario.h"
+#include "testbed.h"
 
 typedef bool failure_test(enum failure f);
 
@@ -16,8 +16,9 @@ struct judge {
     const struct ledger *ledger;
     const struct scenario *scenario;
     const struct machines *machines;
-    usec_t reserved_at;            /* from then on, all nodes have the reserves of pools */
-    const struct sim_clock *world; /* only for the writes to the flash devices */
+    usec_t reserved_at;      /* from then on, all nodes have the reserves of pools */
+    struct testbed *testbed; /* only for the writes to flash, and the deletions by repairs */
+    uint32_t dropped;        /* the write that a repair may have dropped in doubt; 0: none */
     /* Replies that showed a value or a miss, and those for which only one of the two was right. */
     uint64_t reads, exact;
 };

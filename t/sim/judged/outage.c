@@ -98,6 +98,8 @@ reboots_play(struct workload *w, struct episode *e)
 
     e->began = now_of(w);
     while (back != e->victims) {
+        unsigned down = 0;
+
         if (stopped < e->order_count && now_of(w) >= e->began + stopped * e->pace) {
             e->second = stopped == 1 ? now_of(w) : e->second;
             testbed_stop(t, e->order[stopped++]);
@@ -105,6 +107,7 @@ reboots_play(struct workload *w, struct episode *e)
         for (unsigned i = 0; i < stopped; i++) {
             struct host *h = &t->host[e->order[i]];
 
+            down += !h->running;
             down_at[i] = down_at[i] == 0 && !h->running ? now_of(w) : down_at[i];
             if (down_at[i] != 0 && (e->gone >> h->index & 1) != 0) {
                 back |= 1U << h->index;
@@ -114,6 +117,7 @@ reboots_play(struct workload *w, struct episode *e)
                 host_start(h);
             }
         }
+        e->leaves_one |= down + 1 == scenario_count(e->members);
         testbed_assert_stops_end(t);
         idle(w, STEP);
     }

@@ -121,6 +121,7 @@ struct episode {
     usec_t kept_until;      /* ... when the last one exited that keeps its files, */
     usec_t stopped_at;      /* ... and the very last one; 0: they went down at once */
     bool shrinks_ring;      /* ... if some had been replaced or drained before the last stop */
+    bool leaves_one;        /* ... if overlapping reboots have left only one node running */
     usec_t alone;           /* ... from when on some ran without others that return, */
     usec_t together;        /* ... and when the last of those started */
     enum level loses_below; /* keys of lower levels may have lost their last copy, */

@@ -429,6 +429,17 @@ stops_check(struct testbed *t)
     return goes_on;
 }
 
+bool
+testbed_has_repaired(struct testbed *t)
+{
+    for (struct host *h = t->host; h < t->host + SCENARIO_MACHINES; h++) {
+        if (h->running && host_metric(h, M_REPAIR_DELETIONS) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void
 testbed_assert_stops_end(struct testbed *t)
 {

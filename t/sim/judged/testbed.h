@@ -51,6 +51,8 @@ void testbed_set_seeds(struct testbed *t, unsigned machines, unsigned seeds);
 void testbed_wipe(struct testbed *t, unsigned machines);
 /* Lets an operator forget dead machines. Time passes while the nodes count them as alive. */
 void testbed_forget(struct testbed *t, unsigned machines);
+/* True if a repair by a running node has deleted a value. */
+bool testbed_has_repaired(struct testbed *t);
 /* Ends the run if a stop takes too long. */
 void testbed_assert_stops_end(struct testbed *t);
 /* Lets time pass until all stops and drains have ended. */

@@ -296,7 +296,7 @@ workload_init(struct workload *w, struct testbed *t)
 {
     *w = (struct workload){ .testbed = t, .doors = SCENARIO_GATEWAY + 1 };
     w->judge = (struct judge){
-        .ledger = &w->ledger, .scenario = t->scenario, .machines = &t->machines, .world = &t->world
+        .ledger = &w->ledger, .scenario = t->scenario, .machines = &t->machines, .testbed = t
     };
     w->config = (struct caller_config){ &t->paths, &w->ledger, w->doors - 1, call_on_end, w };
     rng_init(&w->rng, t->world.seed ^ UINT64_C(0x6c6f6164));
