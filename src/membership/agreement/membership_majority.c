@@ -201,9 +201,9 @@ membership_majority_decides(const struct membership *c, usec_t now)
 
 /* -- the views of a minority ------------------------------------------------------------------- */
 
-/* True if a member has been silent for long, although no failover is due.  A node that suspects
- * most others is slow to declare them dead.  A new node leaves those that it has never heard to the
- * voters, but in a minority they depose none. */
+/* True if a member has not answered for long, but is not declared dead.  That happens in two cases.
+ * A node that suspects most members waits longer before it declares a death.  A new node declares
+ * no death of a member that it has never heard from. */
 static bool
 member_is_silent(struct membership *c, node_id id, usec_t now)
 {

@@ -80,8 +80,8 @@ struct proof {
     bool has_touch; /* this node has the value of the note, with that touch or a later one */
 };
 
-/* Above level one, the note is always needed: the value may yet be dropped as unconfirmed, and no
- * older one may then return. */
+/* Sets has_touch, but only for a key at level one. A value above that level may yet be dropped as
+ * unconfirmed. The note then keeps an older value from returning. */
 static void
 touch_find(void *arg, const struct store_record *r)
 {
