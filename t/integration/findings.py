@@ -35,7 +35,7 @@ ELSEWHERE = {
     "t/release/findings_release.py": "older_release versions_differ tenants_ignored settings_held",
     "t/soak/findings.py": "out_of_sync few_hits_survive evicts_early commands_slow",
     "t/scenarios/overload.py": "connection_storm writes_slowed",
-    "t/scenarios/lost_lines.py": "auth_file_missing tenant_exposed",
+    "t/scenarios/lost_lines.py": "auth_file_missing join_missing tenant_exposed",
     "t/scenarios/team_changes.py": "tenant_waits tenant_locked_out",
     "t/scenarios/network_pauses.py": "writes_dropped",
     # These last a moment, or need a fault that no test can hold steady.

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A configuration that loses auth_file or listen opens nothing. One that never had them serves."""
+"""A lost line auth_file or listen opens nothing, and a lost line join splits no cluster."""
 
 import contextlib
 import os
@@ -7,6 +7,7 @@ import pathlib
 import re
 import signal
 import socket
+import subprocess
 import sys
 import tempfile
 
@@ -18,7 +19,7 @@ import web  # noqa: E402
 from cluster import Cluster, Node, free_ports, poll  # noqa: E402
 from logins import login  # noqa: E402
 from netns import private_address  # noqa: E402
-from server import program_exists  # noqa: E402
+from server import DEADLINE, program_exists  # noqa: E402
 from setups import NET, Site, edit  # noqa: E402
 
 ROOT = login(b"pw", b"root")
@@ -114,6 +115,28 @@ def new_node_of_init_is_shut_without_the_line():
         tap.ok(is_shut(site.start("m", NET + "1", "--tls=no")), "before it has met any node")
 
 
+def node_of_init_does_not_start_without_join():
+    with Site() as site:
+        assert site.init("N1 N2 --plain")[0] == site.install("node", "m", NET + "1")[0] == 0
+        conf = site.top / "m/etc/magpie/magpie.conf"
+        edit(conf, "\njoin", "\n#join")
+        done = subprocess.run([site.magpied, "--config", conf, "-l", NET + "1"],
+                              capture_output=True, text=True, timeout=DEADLINE, check=False)
+        tap.ok(done.returncode == 64 and "set join" in done.stderr, "it says why", done.stderr)
+
+
+def standalone_server_with_cluster_keys_is_not_healthy():
+    """A folder from the init of 0.5.0 has no line require_join."""
+    with Site() as site:
+        assert site.init("N1 N2")[0] == site.ctl("install", "cache/operator")[0] == 0
+        edit(site.cache / "node/magpie.conf", "\njoin", "\n#join")
+        edit(site.cache / "node/magpie.conf", "require_join=yes", "")
+        assert site.install("node", "m", NET + "1")[0] == 0
+        site.start("m", NET + "1")
+        said = site.ctl("status")[1]
+        tap.ok("[warning: join_missing]" in said, "status names the mistake", said)
+
+
 def accepts(address):
     with socket.socket() as probe:
         return probe.connect_ex((address, 11211)) == 0
@@ -167,4 +190,6 @@ if __name__ == "__main__":
     program_exists()
     tap.run([node_refuses_clients_until_the_line_is_back, each_kind_of_folder_remembers_logins,
              process_that_never_had_users_serves, new_node_of_init_is_shut_without_the_line,
+             node_of_init_does_not_start_without_join,
+             standalone_server_with_cluster_keys_is_not_healthy,
              gateway_of_a_team_stays_on_loopback])

@@ -227,11 +227,13 @@ member_write(struct init *init, const char *role, const char *own_settings)
         "tls_cert = /etc/magpie/node.pem\ntls_key = /etc/magpie/node.key\n"
         "auth_file = /etc/magpie/users\noperators = admin\n"
         "# Operators may change the cluster from any machine.\ncluster_commands = yes\n";
+    /* Without blanks, so that a script that looks for "join = " finds only the seeds. */
+    static const char needs_seeds[] = "# Never start as a standalone server.\nrequire_join=yes\n";
     struct file_set *s = &init->files;
     const char *conf =
-        file_set_text(s, "# A %s of a %s cluster; see magpie.conf(5).\n%sport = %u\n%s%s", role,
+        file_set_text(s, "# A %s of a %s cluster; see magpie.conf(5).\n%sport = %u\n%s%s%s", role,
                       init->is_plain ? "plain" : "secure", init->cluster, init->machines.port,
-                      own_settings, init->is_plain ? "" : security);
+                      own_settings, init->is_plain ? "" : security, needs_seeds);
 
     profile_write(init, role, true);
     file_set_create(s, file_set_text(s, "%s/magpie.conf", role), conf);

@@ -301,6 +301,7 @@ void
 setup_findings_add(struct finding_list *l, const struct worker *w, size_t first_limit)
 {
     const struct node_config *c = &w->node->config;
+    const struct settings *s = w->node->settings;
 
     rights_check(l, w);
     authorities_check(l, w);
@@ -310,15 +311,18 @@ setup_findings_add(struct finding_list *l, const struct worker *w, size_t first_
         guard_check(l, w, GUARD_CERTS, "certificate");
         witness_check(l, w);
     }
-    if (settings_holds_keys(w->node->settings)) {
+    if (settings_holds_keys(s)) {
         storage_check(l, w, first_limit);
         reserves_check(l, w->node);
     }
-    /* The warnings about encryption have findings of their own. */
+    finding_list_add_if(l, FINDING_join_missing,
+                        !settings_has_cluster(s) && s->cluster.cluster_keys[0] != '\0');
+    /* The warnings about cluster keys have findings of their own. */
     for (unsigned i = 0; i < sizeof c->warning / sizeof *c->warning; i++) {
         const char *text = c->warning[i];
 
-        if (text && !strstr(text, "cluster_encrypt=") && !strstr(text, "cluster_keys is not set")) {
+        if (text && !strstr(text, "cluster_encrypt=") && !strstr(text, "cluster_keys is not set") &&
+            !strstr(text, "cluster_keys has no effect")) {
             finding_list_add(l, FINDING_doubtful_setting, 0, "%s", text);
         }
     }
