@@ -91,6 +91,31 @@ def node_leaves_memcached_its_memory():
         tap.is_(installed(("memcached -m 12000", 5)), "9g", "the operator's number stays")
 
 
+def files_that_would_stop_the_next_start_are_refused():
+    with Site() as site:
+        site.init("N1 N2 --team shop --sessions shop=s:")
+        node = "node", "m", NET + "1"
+        tap.ok("warning" not in site.install(*node)[1], "the files of init are installed")
+        before = files(site.top / "m")
+        for role, name, old, new, want in (
+                ("node", "pools", "level=all", "levle=all", 'unknown option "levle"'),
+                ("node", "users", "shop:", "shop ", "users: "),
+                ("node", "magpie.conf", "\njoin", "\n#join", "set join"),
+                ("node", "magpie.conf", "\ntls_cert", "\n#tls_cert", "would not start"),
+                ("gateway-shop", "magpied-gateway.conf", "\njoin", "\n#join", "set join")):
+            edit(site.cache / role / name, old, new)
+            code, said = site.install(role, *node[1:])
+            tap.ok(code == 2 and want in said and files(site.top / "m") == before, name, said)
+            edit(site.cache / role / name, new, old)
+        edit(site.cache / "node/magpie.conf", "\njoin", "\n#join")
+        (site.top / "m/etc/default").mkdir()
+        (site.top / "m/etc/default/magpied").write_text(f"MAGPIE_JOIN={NET}2\n")
+        tap.is_(site.install(*node)[0], 0, "the unit's variables may complete the settings")
+        edit(site.cache / "node/pools", "users=shop", "users=shpo")
+        code, said = site.install(*node)
+        tap.ok(code == 0 and "unknown user shpo" in said, "a tenant without a login is named", said)
+
+
 def install_reads_tar_and_starts_the_unit():
     """A script stands in for systemctl."""
     def tar(*names):
@@ -324,6 +349,7 @@ def purge_removes_what_install_wrote():
 if __name__ == "__main__":
     program_exists()
     tap.run([install_keeps_what_the_machine_has, install_reads_tar_and_starts_the_unit,
+             files_that_would_stop_the_next_start_are_refused,
              own_address_is_found_if_one_machine_has_it, each_tar_format_gives_the_same_files,
              node_leaves_memcached_its_memory, bad_archive_is_refused,
              second_attempt_is_told_how_to_go_on, only_a_later_rotation_replaces_a_key,

@@ -18,6 +18,8 @@
 #include "ctl/setup/unit_start.h"
 #include "encoding/config_line.h"
 #include "encoding/tar.h"
+#include "settings/login_names.h"
+#include "settings/pools_file.h"
 #include <pwd.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -256,6 +258,87 @@ guard_install(struct install *in, const char *conf_name, const char *path)
     }
 }
 
+static bool
+users_have(const char *users, struct slice name)
+{
+    for (struct slice rest = file_set_slice(users); rest.len > 0;) {
+        if (slice_eq(name, login_names_of_line(lines_take(&rest)))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A tenant without a login is valid: the login may be revoked, or the tenant may use only a key. */
+static void
+pools_check(struct install *in, const struct settings *set, const char *users)
+{
+    struct file_set *s = &in->files;
+    struct pools_file file = { .text = file_set_slice(source_need(in, "pools")),
+                               .write_levels = set->cluster.write_levels,
+                               .write_level = (enum write_level)set->cluster.write_level };
+    struct pools *pools = pools_file_parse(&file);
+
+    if (!pools || file.errors > 0) {
+        file_set_fail(s, "pools: %s", pools ? file.first.text : "out of memory");
+    }
+    for (unsigned i = 0; pools && users && i < pools->tenant_count; i++) {
+        if (!users_have(users, pools->tenant[i].name)) {
+            file_set_notify(s, file_set_text(s,
+                                             "warning: pools names the unknown user %s; if that is "
+                                             "misspelled, the team loses its keys on all nodes",
+                                             file_set_copy(s, pools->tenant[i].name)));
+        }
+    }
+    pools_free(pools);
+}
+
+/* True if the unit gets further settings from this file, relative to the root. */
+static bool
+has_variables(struct file_set *s, const char *path)
+{
+    for (struct slice rest = file_set_slice(file_set_get(s, path)); rest.len > 0;) {
+        if (slice_starts(lines_trim(lines_take(&rest)), SLICE("MAGPIE_"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Checks the combination of the settings.  The unit's variables may yet make it valid. */
+static void
+conf_check(struct file_set *s, const char *unit, const struct settings *set)
+{
+    struct err_detail why;
+
+    if (!settings_check(set, &why) && !settings_refuse(set, &why)) {
+        return;
+    }
+    if (has_variables(s, file_set_text(s, "etc/default/%s", unit))) {
+        file_set_notify(s, file_set_text(s, "warning: %s needs /etc/default/%s to start: %s", unit,
+                                         unit, why.text));
+    } else {
+        file_set_fail(s, "%s would not start: %.180s", unit, why.text);
+    }
+}
+
+/* Refuses files that a running node would ignore, and that would then keep it from restarting. */
+static void
+member_check(struct install *in, const struct settings *set)
+{
+    const char *users = in->is_plain ? NULL : source_need(in, "users");
+    struct err_detail why;
+
+    conf_check(&in->files, "magpied", set);
+    if (users && set->auth.auth_file[0] != '\0' &&
+        login_names_check_file(file_set_slice(users), &why)) {
+        file_set_fail(&in->files, "users: %s", why.text);
+    }
+    if (set->cluster.pools_file[0] != '\0') {
+        pools_check(in, set, users);
+    }
+}
+
 /* Installs a node or a witness. host is NULL if it was not given. */
 static void
 member_install(struct install *in, const char *conf, const char *host)
@@ -267,6 +350,7 @@ member_install(struct install *in, const char *conf, const char *host)
         file_set_text(s, "var/lib/magpie/." SETTINGS_HAD_LOGINS, (long long)set->net.port);
     struct machines all = { 0 };
 
+    member_check(in, set);
     machines_parse(&all, s, source_need(in, "machines"));
     const struct machine *own = host ? machines_find(&all, host) : machines_find_own(&all, role);
 
@@ -342,8 +426,11 @@ gateway_install(struct install *in, const char *conf, bool starts)
     const char *node_conf = starts ? file_set_get(s, "etc/magpie/magpie.conf") : NULL;
     const char *earlier = file_set_get(s, record_name(in, "magpied-gateway.conf"));
     const char *keys = file_set_get(s, GATEWAY_KEYS);
-    long long port = conf_text_parse(s, "magpied-gateway.conf", conf)->net.port;
+    const struct settings *set = conf_text_parse(
+        s, "magpied-gateway.conf", file_set_text(s, "%s\nweight = 0\nrequire_join = yes\n", conf));
+    long long port = set->net.port;
 
+    conf_check(s, "magpied-gateway", set); /* with the options of its unit */
     if (conf_text_value(s, node_conf, SETTING_join)) {
         file_set_fail(s, "--start would stop this machine's node; leave it out");
     }
