@@ -114,6 +114,8 @@ def files_that_would_stop_the_next_start_are_refused():
         edit(site.cache / "node/pools", "users=shop", "users=shpo")
         code, said = site.install(*node)
         tap.ok(code == 0 and "unknown user shpo" in said, "a tenant without a login is named", said)
+        edit(site.cache / "node/magpie.conf", "/node.pem", "/nod.pem")
+        tap.ok("/nod.pem is missing" in site.install(*node)[1], "so is a misspelled path")
 
 
 def install_reads_tar_and_starts_the_unit():

@@ -20,6 +20,7 @@
 #include "encoding/tar.h"
 #include "settings/login_names.h"
 #include "settings/pools_file.h"
+#include <errno.h>
 #include <pwd.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -339,6 +340,25 @@ member_check(struct install *in, const struct settings *set)
     }
 }
 
+/* Warns of files that the configuration names in vain.  Another tool may yet bring them. */
+static void
+paths_check(struct file_set *s, const char *conf)
+{
+    static const enum setting_id named[] = { SETTING_pools_file, SETTING_auth_file,
+                                             SETTING_tls_cert, SETTING_tls_key,
+                                             SETTING_cluster_keys };
+
+    for (size_t i = 0; i < sizeof named / sizeof *named; i++) {
+        const char *path = conf_text_value(s, conf, named[i]);
+
+        if (path && path[0] == '/' && access(file_set_text(s, "%s%s", s->root, path), F_OK) != 0 &&
+            errno == ENOENT && !file_set_get(s, path + 1)) {
+            file_set_notify(
+                s, file_set_text(s, "warning: %s is missing, so the service cannot start", path));
+        }
+    }
+}
+
 /* Installs a node or a witness. host is NULL if it was not given. */
 static void
 member_install(struct install *in, const char *conf, const char *host)
@@ -381,6 +401,7 @@ member_install(struct install *in, const char *conf, const char *host)
         file_install(in, "region.password", FILE_SET_SERVICE);
         file_install(in, "region-ca.pem", FILE_SET_PUBLIC);
     }
+    paths_check(s, conf);
     conf = memory_share_apply(s, conf);
     if (own->zone) {
         conf = file_set_text(s, "zone = %s\n%s", own->zone, conf);
@@ -452,6 +473,7 @@ gateway_install(struct install *in, const char *conf, bool starts)
         guard_install(in, "magpied-gateway.conf",
                       file_set_text(s, "var/lib/magpied-gateway/." SETTINGS_HAD_LOOPBACK, port));
     }
+    paths_check(s, conf);
     conf_install(in, "magpied-gateway.conf", conf, PACKAGE_GATEWAY);
 }
 
